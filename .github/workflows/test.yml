@@ -18,7 +18,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: Swatinem/rust-cache@v2
       - run: sudo apt-get update && sudo apt-get install -y build-essential pkg-config libssl-dev zlib1g-dev openssh-server python3-venv shellcheck zstd
-      - run: ./test
+      - run: KUBEWRIGHT_POINTS=few ./test
       - run: .ci/lint
   macos:
     name: build and demo on macOS

@@ -30,6 +30,7 @@ use std::process::ExitCode;
 
 use libtest_mimic::{Arguments, Failed, Trial};
 
+use crate::support::size::is_smallest;
 use crate::support::suites::time_trial;
 use lives::{LIVES, Life};
 use rig::Without;
@@ -113,7 +114,14 @@ pub fn run() -> ExitCode {
     }
     for seed in 0..2 {
         trials.push(time_trial(format!("p11 {seed}"), move || {
-            model::p11(seed, if sample::is_few() { 60 } else { 300 }, 9).end(P11)
+            let sequences = if is_smallest() {
+                8
+            } else if sample::is_few() {
+                60
+            } else {
+                300
+            };
+            model::p11(seed, sequences, 9).end(P11)
         }));
     }
     for (name, before, change, then) in model::TURNS {

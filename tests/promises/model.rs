@@ -280,7 +280,7 @@ pub fn turned(name: &str, before: Option<u8>, change: u8, then: Option<u8>) -> T
     let wanted = |nodes| Wanted { nodes, labelled: false, open: false };
     let mut tally = Tally::default();
     for done in [false, true] {
-        for call in 1.. {
+        for call in crate::support::sweep::thin(1..) {
             let start = before.map(|nodes| Step::Apply(wanted(nodes)));
             let end = then.map_or(Step::Delete, |nodes| Step::Apply(wanted(nodes)));
             let point = format!("p11 {name}, call {call} {}", if done { "after" } else { "before" });

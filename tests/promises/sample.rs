@@ -1,5 +1,6 @@
 //! Which points are tried. Most calls recur in every life: each place meets each trouble once, and its repeats are drawn.
-//! That is `KUBEWRIGHT_POINTS=more`, as in `./test slow`. `all` tries them all. `few`, the default, draws a tenth of those of `more`.
+//! That is `KUBEWRIGHT_POINTS=more`, as in `./test slow`. `all` tries them all. `few`, the default, draws a tenth of those of `more`,
+//! and `one`, as in `./test`, a fiftieth.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -15,6 +16,7 @@ use crate::promises::spoilt;
 const SHARE: f64 = 0.2;
 /// The share of all those points that `few` tries, with an unoptimised library.
 const FEW: f64 = 0.1;
+const SMALLEST: f64 = 0.02;
 
 /// For each place the life and the number of the call that reach it first.
 static FIRST: LazyLock<BTreeMap<Site, (&str, usize)>> = LazyLock::new(|| {
@@ -42,7 +44,7 @@ pub fn is_few() -> bool {
 
 /// Whether `few` leaves this point out. It leaves out the same ones in every run.
 pub fn is_left_out(point: &str) -> bool {
-    is_few() && draw(1, &[point]) >= FEW
+    is_few() && draw(1, &[point]) >= if crate::support::size::is_smallest() { SMALLEST } else { FEW }
 }
 
 /// Whether a point that repeats another is tried. The same ones are in every run.

@@ -32,7 +32,8 @@ pub async fn p10(life: Life, seeds: u64) -> Tally {
     let mut different = std::collections::BTreeSet::new();
     for seed in 0..seeds {
         let point = format!("p10 {} {seed}", life.name);
-        if !wanted(&point) {
+        // The smallest sample would draw no seed.
+        if seed > 0 && !wanted(&point) {
             continue;
         }
         let traces = [trace(life, seed).await, trace(life, seed).await, trace(life, seed).await];

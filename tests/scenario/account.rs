@@ -6,6 +6,7 @@ use kubewright::cloud::fake::{Fault, When};
 use kubewright::cloud::{CloudError, ErrorClass};
 use kubewright::desired::tags;
 
+use crate::support::sweep::thin;
 use crate::support::world::*;
 
 mod calls;
@@ -193,7 +194,7 @@ fn call_of(quota: &str) -> &'static str {
 async fn every_quota_is_named_and_a_higher_one_lets_the_run_go_on() {
     let spec = crate::support::beside::balanced(PRIVATE);
     let reference = World::of(&spec).await.account();
-    for (code, quota) in QUOTAS {
+    for (code, quota) in thin(QUOTAS) {
         let world = World::new();
         world.cloud.fail(When::Every(call_of(code).into()), Fault::refused(code, "You have reached the limit"));
         let file = world.spec(&spec);

@@ -7,6 +7,7 @@ use kubewright::suggestion::{Suggest, unmarked};
 use kubewright::task::NodeTask;
 
 use crate::support::advice::run_in_fork;
+use crate::support::sweep::thin;
 use crate::support::world::*;
 
 const SECOND: &str = "prod.k8s.example.com";
@@ -196,7 +197,7 @@ async fn what_a_dry_run_suggests_works_for_any_name_beside_another_cluster() {
     // Only its state, because the nodes in memory have one etcd.
     let other = World::of(SMALL).await.dump().await;
     // No spec may have the name `cluster`.
-    for name in NAMES.into_iter().filter(|name| *name != "cluster") {
+    for name in thin(NAMES.into_iter().filter(|name| *name != "cluster")) {
         let world = World::new();
         let _ = world.run(&["create", "-f", &world.starter(name).await, "--yes"]).await.expect(0);
         world.restore(&other).await;

@@ -6,6 +6,7 @@ use kubewright::task::NodeTask;
 
 use crate::scenario::upgrade::HA;
 use crate::scenario::upgrade_replace::mixed;
+use crate::support::sweep::thin;
 use crate::support::world::*;
 
 /// What each machine that is still there was last brought to.
@@ -35,7 +36,7 @@ async fn a_stuck_upgrade_is_left_at_any_machine_also_if_the_way_back_is_interrup
     let _ = calm.enter("upgrade --to 1.34.9 --yes").await.expect(0);
     let upgrades =
         calm.nodes.inner.tasks().into_iter().filter(|(task, _)| [NodeTask::Upgrade, NodeTask::UpgradeFirst].contains(task));
-    for (task, slot) in &Vec::from_iter(upgrades) {
+    for (task, slot) in thin(&Vec::from_iter(upgrades)) {
         let world = World::of(&HA).await;
         world.nodes.inner.fail_at(*task, slot, "upgrade", "it does not start");
         let _ = world.enter("upgrade --to 1.34.9 --yes").await.expect(7);

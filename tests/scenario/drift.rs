@@ -9,6 +9,7 @@ use kubewright::observed::Tags;
 use kubewright::plan::Plan;
 
 use crate::scenario::by_hand::*;
+use crate::support::sweep::thin;
 use crate::support::world::*;
 
 /// Another world with copies of an account and of a store.
@@ -121,7 +122,7 @@ async fn tags_edited_by_hand_are_seen_and_set_again_and_nothing_is_made_twice() 
     const RESOURCE: &str = "kubewright.io/resource";
     let base = World::of(PRIVATE).await;
     let (original, shape) = (base.account(), base.shape());
-    for resource in TAGGED {
+    for resource in thin(TAGGED) {
         let mut edits: Vec<(&str, Tagging)> = vec![
             ("the spec's, changed", vec![("team", Some("red"))]),
             ("the spec's, removed", vec![("team", None)]),
@@ -159,7 +160,7 @@ async fn tags_edited_by_hand_are_seen_and_set_again_and_nothing_is_made_twice() 
     }
     // Tags that others add are theirs.
     let world = copy(&base).await;
-    for resource in TAGGED {
+    for resource in thin(TAGGED) {
         retag(&world, resource, |tags| drop(tags.insert("cost-centre".into(), "7".into())));
     }
     let _ = world.settled().await;

@@ -11,6 +11,7 @@ use kubewright::plan::Plan;
 
 use crate::scenario::by_hand::{authorize, everywhere, id, rule};
 use crate::scenario::cases::*;
+use crate::support::sweep::thin;
 use crate::support::world::*;
 
 fn plan_of(ran: &Ran) -> Plan {
@@ -45,7 +46,7 @@ async fn every_key_of_a_spec_has_a_case() {
 
 #[tokio::test(start_paused = true)]
 async fn a_changed_key_is_planned_with_its_reason_applied_and_then_at_rest() {
-    for (key, from, to, then, says) in cases() {
+    for (key, from, to, then, says) in thin(cases()) {
         let what = format!("{key}: {from:?} -> {to:?}");
         let world = World::of(BASE).await;
         let (original, kinds) = (world.account(), world.shape());

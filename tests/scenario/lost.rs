@@ -2,6 +2,7 @@
 
 use kubewright::change::{Change, Ref};
 
+use crate::support::sweep::thin;
 use crate::support::world::*;
 
 /// One that is waited for is left at once when the run is interrupted, one that is worked on is not.
@@ -29,7 +30,7 @@ async fn a_machine_that_is_ended_at_any_task_is_told_and_replaced_by_the_next_ru
     let calm = World::of(LARGE).await;
     let tasks = calm.nodes.inner.asked().len();
     assert!(tasks >= 14, "{tasks}");
-    for n in 0..tasks {
+    for n in thin(0..tasks) {
         for done in [false, true] {
             let world = World::new();
             *world.nodes.hang.lock().unwrap() = Some((n, done));

@@ -3,6 +3,7 @@
 use kubewright::cloud::fake::Fault;
 use kubewright::task::NodeTask;
 
+use crate::support::sweep::thin;
 use crate::support::world::{Loss, NAME, SMALL, World, with_etcd_volume};
 
 const PLANE: &str = "control-plane-us-east-1a-1";
@@ -69,7 +70,7 @@ async fn every_command_runs_or_is_refused_as_the_manual_says() {
     let rows: Vec<Vec<&str>> = rows.map(|row| row.trim_matches('|').split('|').map(str::trim).collect()).collect();
     // The two operations that only hosts have are tested in `adoption`.
     assert_eq!(rows[0].len() - 1, kubewright::run::Operation::ALL.len() - 2);
-    for (column, operation) in rows[0].iter().enumerate().skip(1) {
+    for (column, operation) in thin(rows[0].iter().enumerate().skip(1)) {
         let (base, words) = interrupt(operation).await;
         for row in &rows[2..] {
             for command in row[0].split(", ").map(|command| complete(command.trim_matches('`'))) {
@@ -119,10 +120,11 @@ async fn commands_without_a_plan_say_that_the_cluster_is_stopped() {
 #[tokio::test(start_paused = true)]
 async fn a_control_plane_that_is_lost_during_an_operation_gets_its_data_back() {
     let operations = ["CA rotation", "key rotation", "upgrade", "rolling update", "update", "trial"];
-    for (operation, command) in operations
-        .into_iter()
-        .flat_map(|one| ["update --yes", "etcd restore latest --yes", "repair --yes"].map(|command| (one, command)))
-    {
+    for (operation, command) in thin(
+        operations
+            .into_iter()
+            .flat_map(|one| ["update --yes", "etcd restore latest --yes", "repair --yes"].map(|command| (one, command))),
+    ) {
         let (world, _) = interrupt_in(World::of(&with_etcd_volume(SMALL)).await, operation).await;
         world.nodes.inner.write_etcd(b"last");
         world.lose(PLANE, Loss::Terminated);

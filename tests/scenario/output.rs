@@ -3,6 +3,7 @@
 use kubewright::cli::ui::Streams;
 use kubewright::plan::{Plan, Totals};
 
+use crate::support::sweep::thin;
 use crate::support::world::*;
 
 /// Not in a test of tokio's: there is no runtime that they could use.
@@ -59,7 +60,7 @@ async fn a_printed_plan_reads_back_as_the_same_plan() {
 /// Ids, time and order come from outside, so that two equal worlds tell the same story to the byte.
 #[tokio::test(start_paused = true)]
 async fn equal_worlds_print_equal_bytes() {
-    for (example, text) in EXAMPLES {
+    for (example, text) in thin(EXAMPLES) {
         let mut stories = vec![];
         for _ in 0..2 {
             let world = World::new();

@@ -7,6 +7,7 @@ use kubewright::task::NodeTask;
 
 use crate::support::beside::{balanced, scaled, zoneless};
 use crate::support::racks::{apart, rack};
+use crate::support::sweep::thin;
 use crate::support::world::*;
 
 const PATCH: &str = "rolling-update --patch --yes";
@@ -18,7 +19,8 @@ fn list_patched(world: &World) -> Vec<String> {
 #[tokio::test(start_paused = true)]
 async fn every_machine_is_drained_and_patched_once_and_none_is_replaced() {
     let hosts = rack("", &[5], &[1, 2], &[4]);
-    for spec in [SMALL.into(), balanced(LARGE), zoneless(LARGE), PRIVATE.into(), apart(3, "t3.medium"), scaled(1, 3), hosts] {
+    for spec in thin([SMALL.into(), balanced(LARGE), zoneless(LARGE), PRIVATE.into(), apart(3, "t3.medium"), scaled(1, 3), hosts])
+    {
         let world = World::of(&spec).await;
         let (before, slots) = (world.everything().await, Vec::from_iter(world.state().nodes.into_keys()));
         let instances = Vec::from_iter(slots.iter().map(|slot| world.instance(slot)));
@@ -42,7 +44,7 @@ async fn every_machine_is_drained_and_patched_once_and_none_is_replaced() {
 async fn a_broken_package_stops_at_one_machine_and_each_way_out_works() {
     let second = "[[instance_group]]\nname = 'other'\nrole = 'node'\ncount = 2\nmachine_type = 't3.large'\n";
     for (role, way_out) in
-        ["node", "control-plane"].into_iter().flat_map(|role| ["--patch", "--abort", "replace"].map(|way| (role, way)))
+        thin(["node", "control-plane"].into_iter().flat_map(|role| ["--patch", "--abort", "replace"].map(|way| (role, way))))
     {
         let world = World::of(&format!("{LARGE}rolling_update.max_unavailable = 3\n{second}")).await;
         let first = if role == "node" { "nodes-us-east-1a-1" } else { "control-plane-us-east-1b-1" };

@@ -13,7 +13,7 @@ use crate::scenario::rolling::machines;
 use crate::support::beside::scaled;
 use crate::support::kube::{App, Fault, Kind};
 use crate::support::racks::rack;
-use crate::support::sweep::sample;
+use crate::support::sweep::{sample, thin};
 use crate::support::world::*;
 
 const ROLL: &str = "rolling-update --all --instance-group nodes --yes";
@@ -52,7 +52,7 @@ fn update(world: &World, text: &str) -> String {
 #[tokio::test(start_paused = true)]
 async fn a_machine_whose_pods_fail_on_its_successor_returns_and_abort_removes_the_successor() {
     for (fault, cause) in
-        [(Fault::Pull, "ImagePullBackOff"), (Fault::Crash, "has exited with 1"), (Fault::Unready, "readiness probe")]
+        thin([(Fault::Pull, "ImagePullBackOff"), (Fault::Crash, "has exited with 1"), (Fault::Unready, "readiness probe")])
     {
         for workers in [1, 2] {
             let world = running(&spec(workers, ""), &[failing(web(2), fault)]).await;
@@ -156,7 +156,7 @@ fn list_drains() -> Vec<(String, Result<&'static str, String>)> {
 
 #[tokio::test(start_paused = true)]
 async fn every_command_that_drains_follows_the_rule() {
-    for (text, command) in list_drains() {
+    for (text, command) in thin(list_drains()) {
         let world = running(&text, &[failing(web(2), Fault::Pull), App::new("agent", Kind::DaemonSet, 1)]).await;
         let command = command.map_or_else(|edited| update(&world, &edited), str::to_owned);
         // A second try must not take the first one's damage for the normal state.

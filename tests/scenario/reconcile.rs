@@ -15,7 +15,7 @@ use kubewright::task::NodeTask;
 use super::desk::Desk;
 use crate::support::beside::scaled;
 use crate::support::racks::rack;
-use crate::support::sweep::sample;
+use crate::support::sweep::{sample, thin};
 use crate::support::world::*;
 
 /// Another version, another type of workers, and a flag.
@@ -93,7 +93,7 @@ async fn the_same_line_continues_a_saved_plan_after_each_failed_call_and_task() 
 #[tokio::test(start_paused = true)]
 async fn another_file_is_reached_from_the_middle_of_a_roll_of_the_control_plane() {
     for (spec, refused) in
-        [SMALL.to_owned(), change_all(SMALL)].iter().flat_map(|spec| [(spec, "RunInstances"), (spec, "TerminateInstances")])
+        thin([SMALL.to_owned(), change_all(SMALL)].iter().flat_map(|spec| [(spec, "RunInstances"), (spec, "TerminateInstances")]))
     {
         let world = World::of(SMALL).await;
         world.cloud.fail(When::Every(refused.into()), Fault::refused("RequestExpired", "Request has expired."));
@@ -182,9 +182,11 @@ async fn what_waits_for_a_person_is_left_and_what_must_fail_changes_nothing() {
 #[tokio::test(start_paused = true)]
 async fn a_deadline_ends_it_between_two_machines() {
     let six = SMALL.replace("count = 1", "count = 3");
-    for spec in
-        [change_all(&six), six.replace("1.34.2", "1.35.4"), six.replace("t3.large", "t3.xlarge").replace("t3.medium", "t3.large")]
-    {
+    for spec in thin([
+        change_all(&six),
+        six.replace("1.34.2", "1.35.4"),
+        six.replace("t3.large", "t3.xlarge").replace("t3.medium", "t3.large"),
+    ]) {
         let mut desk = Desk { world: World::of(&six).await, ..Desk::new() };
         desk.world.nodes.inner = desk.world.nodes.inner.clone().with_clock(desk.world.clock.clone());
         desk.world.nodes.inner.take(NodeTask::Evict, Duration::from_secs(200));

@@ -9,7 +9,7 @@ use kubewright::task::NodeTask;
 
 use crate::support::beside::{balanced, scaled, zoneless};
 use crate::support::racks::apart;
-use crate::support::sweep::sample;
+use crate::support::sweep::{sample, thin};
 use crate::support::world::*;
 
 const COMMANDS: [&str; 3] = ["update", "etcd restore latest", "repair"];
@@ -45,9 +45,15 @@ async fn assert_back(world: &World, data: &str, case: &str) {
 
 #[tokio::test(start_paused = true)]
 async fn each_command_restores_each_layout_from_its_volumes_within_its_policy() {
-    for spec in
-        [SMALL.into(), zoneless(SMALL), zoneless(LARGE), balanced(LARGE), PRIVATE.into(), apart(3, "t3.medium"), scaled(1, 3)]
-    {
+    for spec in thin([
+        SMALL.into(),
+        zoneless(SMALL),
+        zoneless(LARGE),
+        balanced(LARGE),
+        PRIVATE.into(),
+        apart(3, "t3.medium"),
+        scaled(1, 3),
+    ]) {
         for command in COMMANDS {
             let world = lose_members(&with_etcd_volume(&spec), 3).await;
             let (before, calls) = (world.dump().await, world.cloud.log().len());

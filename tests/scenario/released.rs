@@ -16,7 +16,7 @@ use kubewright::recorded::{Node, State};
 use serde_json::Value;
 
 use crate::support::size::is_sampled;
-use crate::support::sweep::sample;
+use crate::support::sweep::{sample, thin};
 use crate::support::world::*;
 use fixtures::restore_released;
 pub use fixtures::{files, folder, released};
@@ -293,7 +293,7 @@ async fn the_policy_of_a_released_version_stays_enough_for_every_command() {
             || ONLY_FOR_WHAT_IS_NEW.iter().any(|(name, _)| *name == call.name());
         assert!(is_known, "{}: released policies lack it; is it OPTIONAL, or for something new?", call.name());
     }
-    for version in ["0.1.0", "e871d52", "5f9f559", "af822eb7", "0.2.0", "0.3.0"] {
+    for version in thin(["0.1.0", "e871d52", "5f9f559", "af822eb7", "0.2.0", "0.3.0"]) {
         let allowed = allowed_by(version);
         let _ = all_commands(version, move |action| !allowed.contains(action)).await;
     }

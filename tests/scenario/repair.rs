@@ -7,7 +7,7 @@ use kubewright::inspect::Query;
 use kubewright::task::NodeTask;
 use serde_json::json;
 
-use crate::support::sweep::sample;
+use crate::support::sweep::{sample, thin};
 use crate::support::world::*;
 
 const REPAIR: &str = "repair --yes";
@@ -56,7 +56,7 @@ async fn every_kind_of_machine_is_replaced_for_every_fault_within_the_runners_po
         (format!("{SMALL}{ETCD}"), "etcd"),
         (PRIVATE.into(), "bastion"),
     ];
-    for (spec, group) in kinds {
+    for (spec, group) in thin(kinds) {
         for fault in
             ["terminated", "impaired", "silent", "retiring"].into_iter().filter(|fault| (*fault, group) != ("silent", "bastion"))
         {

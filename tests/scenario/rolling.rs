@@ -9,7 +9,7 @@ use kubewright::recorded::NodePhase;
 use kubewright::task::NodeTask;
 
 use crate::support::kube;
-use crate::support::sweep::sample;
+use crate::support::sweep::{sample, thin};
 use crate::support::world::*;
 
 /// One more machine of a group at a time, none fewer.
@@ -153,7 +153,7 @@ async fn a_roll_that_is_killed_can_be_brought_to_rest() {
     let asked = calm.nodes.calls();
     let _ = calm.run(&["rolling-update", "--yes"]).await.expect(0);
     let tasks = calm.nodes.calls() - asked;
-    for n in (0..tasks).step_by(3) {
+    for n in thin((0..tasks).step_by(3)) {
         let world = World { cloud: cloud.fork(), ids: calm.ids.clone(), nodes: nodes.fork(), ..World::new() };
         world.restore(&stored).await;
         *world.nodes.hang.lock().unwrap() = Some((n, true));

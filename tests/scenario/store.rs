@@ -5,6 +5,7 @@ use std::time::Duration;
 use kubewright::store::lock::STALE;
 use kubewright::store::memory::Fault;
 
+use crate::support::sweep::thin;
 use crate::support::world::*;
 
 #[tokio::test(start_paused = true)]
@@ -139,7 +140,7 @@ async fn a_fault_at_any_write_of_a_create_leaks_nothing_and_doubles_nothing() {
         Fault::Denied,
         Fault::Delay(Duration::from_secs(30)),
     ];
-    for n in 1..=writes {
+    for n in thin(1..=writes) {
         for fault in &faults {
             let world = World::new();
             let file = world.spec(SMALL);

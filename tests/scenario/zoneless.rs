@@ -6,6 +6,7 @@ use kubewright::cluster::Role;
 use kubewright::task::NodeTask;
 
 use crate::support::beside::{balanced, zoneless};
+use crate::support::sweep::thin;
 use crate::support::world::{LARGE, LOSSES, PRIVATE, SMALL, World, edit};
 
 /// Each worker was last given exactly the addresses of the control-plane nodes, and Route 53 was never called.
@@ -33,7 +34,7 @@ fn server(world: &World) -> String {
 
 #[tokio::test(start_paused = true)]
 async fn workers_follow_the_control_plane_through_rolls_upgrades_and_edits() {
-    for spec in [SMALL.into(), LARGE.into(), PRIVATE.into(), balanced(SMALL), balanced(LARGE)].map(|spec| zoneless(&spec)) {
+    for spec in thin([SMALL.into(), LARGE.into(), PRIVATE.into(), balanced(SMALL), balanced(LARGE)].map(|spec| zoneless(&spec))) {
         let world = World::of(&spec).await;
         assert_pointed(&world).await;
         let newer = edit(&spec, "t3.medium", "t3.xlarge");

@@ -4,6 +4,7 @@ use kubewright::spec::Problems;
 use proptest::prelude::*;
 
 use crate::spec::world::*;
+use crate::support::sweep::thin;
 
 fn sound(bytes: &[u8]) -> Result<(), TestCaseError> {
     let problems = problems(load_with(bytes, &Files::default()));
@@ -119,7 +120,7 @@ fn lines_of_the_examples_left_out_or_doubled() {
 
 #[test]
 fn deep_nesting_and_huge_single_lines() {
-    for text in [
+    for text in thin([
         format!("x = {}{}", "[".repeat(100_000), "]".repeat(100_000)),
         format!("x = {}", "{ a = ".repeat(50_000)),
         format!("{} = 1", vec!["a"; 50_000].join(".")),
@@ -128,7 +129,7 @@ fn deep_nesting_and_huge_single_lines() {
         format!("[aws]\nzones = [{}]", "1,".repeat(100_000)),
         format!("x = {}", "9".repeat(900_000)),
         "=\n".repeat(50_000),
-    ] {
+    ]) {
         sound(text.as_bytes()).unwrap();
     }
 }

@@ -6,6 +6,8 @@ use kubewright::spec::{self, Code};
 use serde_json::Value as Json;
 
 use crate::spec::world::*;
+use crate::support::size::is_smallest;
+use crate::support::sweep::{STRIDE, thin};
 
 /// Every key of the format, each on a line of its own.
 const FULL: &str = include_str!("full.toml");
@@ -166,7 +168,8 @@ fn the_full_spec_loads_and_has_every_key() {
 #[test]
 fn a_wrong_type_of_any_key_is_reported_at_its_line_and_refused_by_the_schema() {
     let mut seen = 0;
-    for (table, key, schema) in all_keys().into_iter().filter(|(table, key, _)| !APART.contains(&full(table, key).as_str())) {
+    for (table, key, schema) in thin(all_keys().into_iter().filter(|(table, key, _)| !APART.contains(&full(table, key).as_str())))
+    {
         let accepted: Vec<&str> = match &schema["type"] {
             Json::String(one) => vec![one],
             several => several.as_array().unwrap().iter().map(|one| one.as_str().unwrap()).collect(),
@@ -194,7 +197,7 @@ fn a_wrong_type_of_any_key_is_reported_at_its_line_and_refused_by_the_schema() {
             seen += 1;
         }
     }
-    assert!(seen > 250, "only {seen} combinations");
+    assert!(seen > 250 / if is_smallest() { STRIDE } else { 1 }, "only {seen} combinations");
 }
 
 /// What the loader knows is read from its own message about an unknown key.

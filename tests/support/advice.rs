@@ -86,10 +86,13 @@ fn read_error(ran: &Ran) -> Option<String> {
 }
 
 /// Runs each suggestion in a fork whose faults persist. None may be wrong usage. After a failure one must get past the error,
-/// and after a success none may be refused.
+/// and after a success none may be refused; `./test` leaves that second half to CI.
 /// With `KUBEWRIGHT_ADVICE_LOG=FILE` the verdicts are appended there, and no test fails for them.
 pub fn follow(world: &World, ran: &Ran) {
     let error = read_error(ran).filter(|_| ![0, 2, 130].contains(&ran.code));
+    if error.is_none() && super::size::is_smallest() {
+        return;
+    }
     let shape = format!("{error:?} {:?}", ran.suggestions).replace(|c: char| c.is_ascii_digit(), "");
     if matches!(world.store, Store::Folder(..)) || !FOLLOWED.with_borrow_mut(|followed| followed.insert(shape)) {
         return;

@@ -99,7 +99,7 @@ fn play_all(kept: &[&str], draw: fn(u64) -> String, few: u64) -> Tally {
         }
         (None, Err(_)) => {
             let drawn = (0..if sample::is_few() { few } else { 100 }).map(draw);
-            kept.iter().map(ToString::to_string).chain(drawn).collect()
+            crate::support::sweep::thin(kept.iter().map(ToString::to_string).chain(drawn)).collect()
         }
     };
     let mut tally = Tally::default();

@@ -4,6 +4,7 @@ use super::{ROLL, count, running, spec, update};
 use crate::rolling::dice::Dice;
 use crate::support::kube::{App, Fault, Kind};
 use crate::support::size::is_sampled;
+use crate::support::sweep::thin;
 use crate::support::world::*;
 
 fn choose_app(dice: &mut Dice, number: u64, is_healthy: bool) -> App {
@@ -69,7 +70,7 @@ async fn play(seed: u64, more: &str) -> Result<(), String> {
 #[tokio::test(start_paused = true)]
 async fn no_drain_takes_the_last_of_two_pods_and_every_healthy_roll_finishes() {
     let chosen = std::env::var("KUBEWRIGHT_SEED").ok().and_then(|seed| seed.parse::<u64>().ok());
-    for seed in chosen.map_or(0..if is_sampled() { 20 } else { 400 }, |seed| seed..seed + 1) {
+    for seed in thin(chosen.map_or(0..if is_sampled() { 20 } else { 400 }, |seed| seed..seed + 1)) {
         if let Err(why) = play(seed, "wait_for_pods = '2m'").await {
             panic!("seed {seed}: {why}");
         }

@@ -7,6 +7,7 @@ use kubewright::task::NodeTask;
 use super::assert_reached;
 use crate::support::edits::Spec;
 use crate::support::racks::rack;
+use crate::support::sweep::thin;
 use crate::support::world::*;
 
 const WORKER: &str = "nodes-us-east-1a-3";
@@ -44,12 +45,12 @@ async fn assert_finishes(world: &World, spec: &Spec) {
 async fn a_dead_worker_is_replaced_by_every_command_that_replaces_one() {
     for how in ["in-place", "replace"] {
         let (start, spec) = pause(SMALL, &format!("@nodes.count = 3; @nodes.rolling_update.upgrade = '{how}'")).await;
-        for (loss, line) in [
+        for (loss, line) in thin([
             (Some(Loss::Terminated), "repair --yes"),
             (Some(Loss::Terminated), "update --yes"),
             (Some(Loss::Unreachable), "update --yes"),
             (None, &format!("delete instance {WORKER} --yes")),
-        ] {
+        ]) {
             let world = start.duplicate().await;
             loss.into_iter().for_each(|loss| drop(world.lose(WORKER, loss)));
             let _ = assert_joins(&world, line).await;

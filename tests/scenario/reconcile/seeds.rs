@@ -15,6 +15,7 @@ use crate::support::beside::SSM;
 use crate::support::edits::Spec;
 use crate::support::racks::rack;
 use crate::support::size::is_sampled;
+use crate::support::sweep::thin;
 use crate::support::world::*;
 
 const EDITS: &[&str] = &[
@@ -178,7 +179,7 @@ async fn try_seed(start: &World, cluster: &Spec, seed: u64) -> Option<u8> {
 async fn try_seeds(number: usize) {
     let cluster = &list_clusters()[number];
     let (start, mut ends) = (World::of(&cluster.text()).await, vec![]);
-    for seed in 0..if is_sampled() { 12 } else { 120 } {
+    for seed in thin(0..if is_sampled() { 12 } else { 120 }) {
         ends.extend(Box::pin(try_seed(&start, cluster, seed)).await);
     }
     assert!(ends.contains(&0) && (is_sampled() || ends.contains(&5)), "{ends:?}");

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::fixtures::{files, folder};
 use crate::scenario::desk::Desk;
+use crate::support::sweep::thin;
 use crate::support::world::{NAME, World};
 
 /// The actions of the operator's policies. Only the lab's simulator judges resources and conditions.
@@ -21,7 +22,7 @@ pub fn list_actions(stack: &str) -> BTreeSet<String> {
 async fn a_stack_that_was_deployed_stays_enough_from_create_to_delete() {
     let stacks = [("stack-dev.json", "dev"), ("stack-production.json", "prod.k8s.example.com")];
     for (version, (stack, name)) in
-        ["af822eb7", "0.2.0", "0.3.0"].into_iter().flat_map(|version| stacks.map(|one| (version, one)))
+        thin(["af822eb7", "0.2.0", "0.3.0"].into_iter().flat_map(|version| stacks.map(|one| (version, one))))
     {
         let (desk, allowed) = (Desk::new(), list_actions(&format!("{version}/{stack}")));
         desk.world.cloud.fail_with(move |call| (!allowed.contains(&call.action)).then(|| Fault::refused("AccessDenied", "no")));

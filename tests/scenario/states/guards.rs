@@ -9,6 +9,7 @@ use kubewright::observed::Claimed;
 use kubewright::store::{ClusterStore, Lock, Owner};
 
 use super::Team;
+use crate::support::sweep::thin;
 use crate::support::world::{NAME, SMALL, World, edit};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -186,7 +187,7 @@ impl Team {
 async fn holds_on_every_way(guard: Guard) {
     let base = Team::of(&spec()).await;
     let mut breaches = vec![];
-    for command in COMMANDS {
+    for command in thin(COMMANDS) {
         for way in WAYS.into_iter().filter(|way| explain_gap(guard, command, *way).is_none()) {
             let lost = Box::pin(base.fork().await.list_losses(guard, command, way)).await;
             breaches.extend((!lost.is_empty()).then(|| format!("`{command}` {way:?} terminates {lost:?}")));

@@ -10,7 +10,7 @@ use kubewright::observed::Tags;
 
 use crate::support::beside::{balanced, scaled, tenant, their_network, with_pod_roles};
 use crate::support::racks::rack;
-use crate::support::sweep::sample;
+use crate::support::sweep::{sample, thin};
 use crate::support::world::{Loss, NAME, PRIVATE, Ran, SMALL, World, flat, with_etcd_volume};
 
 /// Their number is no multiple of a sample's stride, so a sample has each of them.
@@ -131,7 +131,7 @@ fn list_tags(account: &mut Account) -> Vec<(&String, &mut Tags)> {
 #[tokio::test(start_paused = true)]
 async fn each_resource_loses_its_tags() {
     let mut faults = vec![];
-    for spec in [balanced(PRIVATE), with_pod_roles(&scaled(1, 3), &["one"]), with_etcd_volume(&tenant())] {
+    for spec in thin([balanced(PRIVATE), with_pod_roles(&scaled(1, 3), &["one"]), with_etcd_volume(&tenant())]) {
         let base = World::new();
         their_network(&base.cloud);
         let empty = count_resources(&base);
