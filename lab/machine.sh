@@ -19,6 +19,10 @@ lab_obstacle() {
   fi
 }
 
+build_packages="build-essential pkg-config libssl-dev zlib1g-dev openssh-client python3-venv"
+# shellcheck disable=SC2034
+lab_packages="openssh-server util-linux procps curl ca-certificates zstd kmod systemd-container debootstrap nftables iproute2 gpg gpg-agent"
+
 # install_packages NAME...: installs those Debian packages that are missing.
 install_packages() {
   local package missing=()
@@ -39,7 +43,8 @@ require_build_tools() {
   command -v cargo >/dev/null || export PATH="${CARGO_HOME:-$HOME/.cargo}/bin:$PATH"
   command -v cargo >/dev/null || refuse "there is no cargo" "install Rust 1.95 or newer with rustup"
   if command -v apt-get >/dev/null; then
-    install_packages build-essential pkg-config libssl-dev zlib1g-dev openssh-client python3-venv
+    # shellcheck disable=SC2086
+    install_packages $build_packages
   fi
   for tool in cc python3 ssh-keygen; do
     command -v "$tool" >/dev/null || refuse "there is no $tool" "install it with this system's package manager"

@@ -23,7 +23,6 @@ def serve(url_file: Path) -> None:
         name, value = line.split("=", 1)
         os.environ[name] = value
     os.environ["MOTO_AMIS_PATH"] = str(url_file.with_name("images.json"))
-    sys.dont_write_bytecode = True
     sys.path.insert(0, str(EMULATOR))
     # moto reads the environment when it is imported.
     launcher = importlib.import_module("moto_server")

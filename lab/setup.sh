@@ -21,6 +21,7 @@ export KUBEWRIGHT_LAB_DIR="$PWD/.lab"
 export CARGO_TARGET_DIR="$PWD/target"
 # The demo and the tests share one build of the library. Only the tests fail on a warning.
 ! clippy-driver --version >/dev/null 2>&1 || export RUSTC_WORKSPACE_WRAPPER="$PWD/lab/lints"
+export RUSTC_WRAPPER=${RUSTC_WRAPPER:-$PWD/lab/skip-unused-code}
 export PATH="$PWD/target/debug:$PATH"
 unset AWS_PROFILE AWS_SESSION_TOKEN AWS_ENDPOINT_URL
 export AWS_ACCESS_KEY_ID=lab AWS_SECRET_ACCESS_KEY=lab AWS_REGION=us-east-1 AWS_EC2_METADATA_DISABLED=true
@@ -64,7 +65,6 @@ stop_beside() {
 # compile [TARGETS...]: compiles the programs, or these targets. Meanwhile the lab downloads and builds what it needs.
 compile() {
   require_build_tools
-  [ -x target/debug/kubewright ] || say "Building; the first time this takes some minutes, most of them for the AWS SDK"
   local cargo=(cargo build --locked --workspace --features "$features")
   # With one test among the targets cargo takes the features of the tests, and compiles the program once for both.
   [ $# -gt 0 ] || set -- --bins --test architecture
@@ -72,10 +72,10 @@ compile() {
     "${cargo[@]}" "$@"
     return
   fi
-  install_packages openssh-server util-linux procps curl ca-certificates zstd
+  install_packages $lab_packages
   require_go
   "${cargo[@]}" --bin lab --test emulator
-  beside target/prepare.log lab prepare --kubernetes "$(kubernetes)"
+  beside target/prepare.log lab prepare --kubernetes "$(kubernetes)" --minimal
   "${cargo[@]}" "$@"
 }
 
@@ -83,12 +83,13 @@ lab_is_preparing() { [ -n "$besides" ] && kill -0 "$besides" 2>/dev/null; }
 
 wait_for_lab() {
   [ -n "$besides" ] || return 0
-  ! lab_is_preparing || say "Waiting for the lab's downloads and builds; target/prepare.log shows their progress"
   # `lab up` tries again whatever has failed, and reports it.
   wait_beside || true
 }
 
 build() {
+  [ -x target/debug/kubewright ] || say "Building; the first time this takes some minutes, most of them for the AWS SDK"
   compile "$@"
+  ! lab_is_preparing || say "Waiting for the lab's downloads and builds; target/prepare.log shows their progress"
   wait_for_lab
 }

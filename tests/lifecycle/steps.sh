@@ -43,9 +43,7 @@ create_cluster() {
   kubewright "${create_command[@]}" --yes
   export_kubeconfig
   install_pod_network
-  # Two pods keep the drains short. On a slow machine, kube-proxy needs more than a few seconds to learn that one is leaving.
-  print_workload steady | sed 's/replicas: .*/replicas: 2/; s/seconds: [0-9]*/seconds: 15/; s/GracePeriodSeconds: .*/GracePeriodSeconds: 20/' |
-    kubectl apply --filename -
+  print_workload steady | shrink_workload | kubectl apply --filename -
   print_workload ordinary | kubectl apply --filename -
   kubectl create secret generic kept --from-literal word=before
   kubectl rollout status deployment/steady --timeout 300s

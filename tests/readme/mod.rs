@@ -1,6 +1,6 @@
 //! README.md and the pages below docs/ show what the program prints: every command in them is run, or compared with what `./demo` printed.
 //!
-//! A step of the demo whose output is not in `target/demo` is not listed at all, and a line on stderr says so.
+//! A step of the demo whose output is not in `target/demo` or `target/tour` is not listed at all, and a line on stderr says so.
 
 mod commands;
 mod keys;
@@ -44,11 +44,12 @@ pub fn run() -> ExitCode {
         let name = format!("{}::{}", one.place, one.command);
         match &one.step {
             Some(step) => {
-                let file = root().join("target/demo").join(format!("{step}.txt"));
+                let file = root().join("target").join(format!("{step}.txt"));
                 if file.is_file() {
                     trials.push(Trial::test(name, move || of_the_demo(&one, &file).map_err(Failed::from)));
                 } else {
-                    eprintln!("not compared: {}: {}; `./demo | cat` makes {}", one.place, one.command, file.display());
+                    let command = if step.starts_with("tour/") { "./test tour" } else { "./demo | cat" };
+                    eprintln!("not compared: {}: {}; `{command}` makes {}", one.place, one.command, file.display());
                 }
             }
             None if one.command.starts_with("kubewright ") && !one.output.is_empty() => {

@@ -7,7 +7,7 @@ pub struct Shown {
     pub output: Vec<String>,
     /// Page and line of the command, from 1.
     pub place: String,
-    /// The step of `./demo` that it is taken from: `<!-- lab: STEP -->` stands before the block.
+    /// The step of `./demo` that it is taken from: `<!-- lab: demo/STEP -->` or `<!-- lab: tour/STEP -->` stands before the block.
     pub step: Option<String>,
 }
 

@@ -3,6 +3,9 @@
 
 probe='' counted=0
 
+# Edits workloads/steady.yaml. Two pods keep the drains short. On a slow machine, kube-proxy needs more than a few seconds to learn that one is leaving.
+shrink_workload() { sed 's/replicas: .*/replicas: 2/; s/seconds: [0-9]*/seconds: 15/; s/GracePeriodSeconds: .*/GracePeriodSeconds: 20/'; }
+
 # start_probe GROUP
 start_probe() {
   local address node
