@@ -32,17 +32,26 @@ pub fn environment(lab: &Lab) -> Vec<(&'static str, String)> {
 pub fn run(lab: &Lab, command: &[String]) -> Result<ExitCode> {
     let own = lab.run().join("resolv.conf");
     // a mount namespace of its own, where the lab's DNS server is the resolver
-    let error = Command::new("unshare")
+    let mut unshare = Command::new("unshare");
+    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(leads_outside)) {
+        unshare.env_remove(name);
+    }
+    let error = unshare
         .args(["--mount", "--propagation", "slave", "--", "sh", "-c"])
         .arg("mount --bind \"$0\" /etc/resolv.conf && exec \"$@\"")
         .arg(own)
         .args(command)
-        .env_remove("AWS_PROFILE")
-        .env_remove("AWS_CA_BUNDLE")
-        .env_remove("AWS_SESSION_TOKEN")
         .envs(with_overrides(environment(lab)))
         .exec();
     Err(error).context("starting unshare")
+}
+
+/// Whether a variable of the caller names an account, an endpoint or a proxy. The lab reaches none of them.
+fn leads_outside(name: &str) -> bool {
+    const OF_AWS: [&str; 6] =
+        ["PROFILE", "CA_BUNDLE", "SESSION_TOKEN", "CONFIG_FILE", "SHARED_CREDENTIALS_FILE", "IGNORE_CONFIGURED_ENDPOINT_URLS"];
+    name.strip_prefix("AWS_").is_some_and(|rest| OF_AWS.contains(&rest) || rest.starts_with("ENDPOINT_URL_"))
+        || ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"].contains(&name.to_uppercase().as_str())
 }
 
 /// A caller may run a command with other credentials, such as those of `lab iam user`.
@@ -63,4 +72,19 @@ pub fn join(groups: &[PathBuf], command: &[String]) -> Result<ExitCode> {
     crate::cgroups::join(groups, std::process::id())?;
     let [program, arguments @ ..] = command else { bail!("no command") };
     Err(Command::new(program).args(arguments).exec()).with_context(|| format!("starting {program}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn proxies_and_other_endpoints_stay_outside_and_the_lab_s_own_variables_do_not() {
+        for name in ["https_proxy", "HTTP_PROXY", "all_proxy", "AWS_ENDPOINT_URL_STS", "AWS_CONFIG_FILE", "AWS_PROFILE"] {
+            assert!(leads_outside(name), "{name}");
+        }
+        for (name, _) in environment(&Lab { dir: "lab".into() }) {
+            assert!(!leads_outside(name), "{name}");
+        }
+    }
 }
