@@ -4,6 +4,7 @@
 # the packages that it is asked for, and another choice would compile the AWS SDKs again.
 
 set -euo pipefail
+unset CDPATH
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . lab/machine.sh
 

@@ -11,21 +11,20 @@ show_installs() {
     if [ "$real" = program ]; then echo "$build_packages"; else echo "$build_packages $lab_packages"; fi | fold -s -w 76 | sed 's/^/  /; s/ *$//'
     [ "$real" = program ] || echo "The lab also loads kernel modules, and raises inotify's limit while it runs."
   fi
-  mkdir -p target
   rm -f "$build_log" target/prepare.log
   local parts=()
   [ -x target/debug/kubewright ] || parts+=("kubewright and the AWS SDK")
   has_moto || parts+=("moto, which emulates AWS")
   [ "$real" = program ] || has_kubernetes || parts+=("a Debian image, and Kubernetes with etcd, CoreDNS and Flannel")
   [ ${#parts[@]} -gt 0 ] || return 0
-  echo "The first run builds these into target/ and .lab/, in 7 to 15 minutes on two CPUs:"
+  echo "The first run builds these into target/ and .lab/, in 10 to 20 minutes on two CPUs:"
   printf '  %s\n' "${parts[@]}"
 }
 
 # Prints what cargo and the lab are working on.
 describe_work() {
   local crates lab
-  crates=$(awk '$1 == "Compiling" { count++; last = $2 } $1 == "Finished" { last = "" } $1 == "Blocking" { last = "another cargo" }
+  crates=$(awk '$1 == "Compiling" { count++; last = $2 } $1 == "Finished" { last = "" } $1 == "Blocking" { last = "waiting for another cargo" }
     $1 == "Updating" || $1 == "Downloading" { last = "downloads" } END { if (last) print "cargo: " count + 0 " crates, " last }' "$build_log" 2>/dev/null) || true
   lab=$(awk -F ' \\.\\.\\.' '/^  .* \.\.\./ { sub(/^  /, "", $1); if ($2) delete open[$1]; else open[$1] }
     END { for (step in open) printf "%s%s", count++ ? ", " : "lab: ", step }' target/prepare.log 2>/dev/null) || true
@@ -34,7 +33,7 @@ describe_work() {
 
 # A terminal gets one line that is rewritten, and a log a line a minute.
 tick() {
-  local line next=60
+  local line next=20
   while sleep 2 >/dev/null 2>&1 && kill -0 $$ 2>/dev/null; do
     [ -t 1 ] || [ $SECONDS -ge $next ] || continue
     line=$(printf '[%d:%02d] %s' $((SECONDS / 60)) $((SECONDS % 60)) "$(describe_work)")
