@@ -33,10 +33,12 @@ describe_work() {
 
 # A terminal gets one line that is rewritten, and a log a line a minute.
 tick() {
-  local line next=20
+  local line work next=20
   while sleep 2 >/dev/null 2>&1 && kill -0 $$ 2>/dev/null; do
     [ -t 1 ] || [ $SECONDS -ge $next ] || continue
-    line=$(printf '[%d:%02d] %s' $((SECONDS / 60)) $((SECONDS % 60)) "$(describe_work)")
+    work=$(describe_work)
+    [ -n "$work" ] || continue
+    line=$(printf '[%d:%02d] %s' $((SECONDS / 60)) $((SECONDS % 60)) "$work")
     if [ -t 1 ]; then printf '\033[K%.79s\r' "$line"; else echo "$line"; fi
     next=$((SECONDS / 60 * 60 + 60))
   done
