@@ -27,7 +27,9 @@ class Policies(NamedTuple):
 
 class Simulator:
     def __init__(self, script: str) -> None:
-        self.process = subprocess.Popen(["node", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        # Node makes a pipe that it inherits non-blocking, which fails the long writes of its other users. So cat passes errors on.
+        errors = subprocess.Popen(["cat"], stdin=subprocess.PIPE, stdout=2).stdin
+        self.process = subprocess.Popen(["node", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, text=True)
         self.lock = threading.Lock()
         self.verdicts: dict[tuple[int, str], str] = {}
 
