@@ -173,7 +173,9 @@ async fn of_several_addresses_the_one_that_leads_there_is_used_and_a_stranger_at
 async fn the_agent_offers_the_one_key_of_the_spec() {
     let pair = Pair::new("ed25519", "");
     let socket = pair.keys.path().join("agent");
-    let mut agent = Command::new(program("ssh-agent", "openssh-client"))
+    // If the test fails, an agent that stayed would keep the pipe of `./test` open for ever.
+    let mut agent = tokio::process::Command::new(program("ssh-agent", "openssh-client"))
+        .kill_on_drop(true)
         .args(["-D", "-a", socket.to_str().unwrap()])
         .stdout(Stdio::null())
         .spawn()
@@ -201,8 +203,7 @@ async fn the_agent_offers_the_one_key_of_the_spec() {
     add("id");
     let connection = open(&target).await.unwrap();
     assert_eq!(ask(&connection, "true", b"").await.unwrap().status, Some(0));
-    agent.kill().unwrap();
-    agent.wait().unwrap();
+    agent.kill().await.unwrap();
     // Found before libssh2 tries, whose own error names no path.
     for dead in [socket, pair.keys.path().join("none")] {
         target.login = Login::Agent { socket: Some(dead.clone()), public_key: wanted.clone() };
