@@ -6,6 +6,8 @@
 #[derive(Clone, Copy, Debug)]
 pub struct UrlParts<'a> {
     pub scheme: Option<&'a str>,
+    /// Everything after the scheme.
+    pub rest: &'a str,
     /// Everything between the scheme and the path.
     pub authority: &'a str,
     /// The authority up to its first colon, so neither credentials nor IPv6 addresses are understood.
@@ -20,7 +22,12 @@ impl<'a> UrlParts<'a> {
         let (scheme, rest) = url.split_once("://").map_or((None, url), |(scheme, rest)| (Some(scheme), rest));
         let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
         let (host, port) = authority.split_once(':').map_or((authority, None), |(host, port)| (host, Some(port)));
-        Self { scheme, authority, host, port, path }
+        Self { scheme, rest, authority, host, port, path }
+    }
+
+    /// The URL without this scheme. Any other text stays as it is.
+    pub fn strip_scheme(scheme: &str, url: &'a str) -> &'a str {
+        Self::split_as(scheme, url).map_or(url, |parts| parts.rest)
     }
 
     /// Splits a URL of this scheme, and returns `None` for any other.

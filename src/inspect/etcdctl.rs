@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::address::UrlParts;
 use crate::clean::line as clean;
 use crate::diagnostic::Diagnostic;
 use crate::shell::word;
@@ -173,6 +174,6 @@ pub fn members(output: &str) -> Option<Vec<Member>> {
 }
 
 fn host(url: &str) -> &str {
-    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    let rest = UrlParts::split(url).rest;
     rest.rsplit_once(':').map_or(rest, |(host, _)| host)
 }

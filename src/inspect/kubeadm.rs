@@ -13,6 +13,7 @@ use serde_json::Value;
 use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
 
+use crate::address::UrlParts;
 use crate::cluster::{KubernetesVersion, Runtime};
 
 pub const API_SERVER: &str = "kube-apiserver";
@@ -197,7 +198,7 @@ impl KubeadmHost {
 
     pub fn runtime(&self) -> Option<Runtime> {
         let endpoint = self.kubelet_setting("container-runtime-endpoint", "containerRuntimeEndpoint");
-        match endpoint.trim_start_matches("unix://").trim_start_matches("/var") {
+        match UrlParts::strip_scheme("unix", &endpoint).trim_start_matches("/var") {
             "" | "/run/containerd/containerd.sock" => Some(Runtime::Containerd),
             "/run/crio/crio.sock" => Some(Runtime::CriO),
             "/run/cri-dockerd.sock" => Some(Runtime::Docker),

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 
+use crate::address::UrlParts;
 use crate::clean::line as clean;
 
 /// An answer to [`super::Query::News`].
@@ -55,7 +56,7 @@ impl News {
 
     /// Whether a Node runs a containerd before this version.
     pub fn has_older_containerd(&self, node: &str, version: &str) -> bool {
-        let runs = self.runtimes.get(node).and_then(|runtime| super::release(runtime.strip_prefix("containerd://")?));
+        let runs = self.runtimes.get(node).and_then(|runtime| super::release(UrlParts::split_as("containerd", runtime)?.rest));
         runs.zip(super::release(version)).is_some_and(|(runs, other)| runs < other)
     }
 

@@ -6,6 +6,7 @@ use serde_json::{Map, Value, json};
 
 use super::yaml::Node;
 use super::{Import, Kind, Object};
+use crate::address::UrlParts;
 use crate::cluster::hooks::is_owned;
 
 /// The name and the role that a group has in the spec.
@@ -42,7 +43,7 @@ pub(super) fn sysctls(spec: &Node) -> Option<Map<String, Value>> {
 
 fn proxy(import: &mut Import, cluster: Object<'_>) {
     let Some(given) = cluster.spec.take("egressProxy.httpProxy.host", Node::text) else { return };
-    let host = given.trim_start_matches("http://").rsplit('@').next().unwrap_or_default();
+    let host = UrlParts::strip_scheme("http", &given).rsplit('@').next().unwrap_or_default();
     if given.contains('@') {
         import.note(Kind::Differs, cluster, "egressProxy", "export USER:PASSWORD of the proxy as PROXY_LOGIN");
         import.draft.set("proxy.credentials_env", "PROXY_LOGIN");

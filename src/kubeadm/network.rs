@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::KubeadmCluster;
 use super::groups::Member;
 use super::notes::Notes;
+use crate::address::UrlParts;
 use crate::cluster::ranges::{free_range, overlap};
 use crate::import::Kind;
 use crate::inspect::kubeadm::{KubeadmHost, MANIFESTS, items, text};
@@ -33,7 +34,7 @@ pub(super) fn carry_api(cluster: &KubeadmCluster, members: &[Member<'_>], draft:
         !is_node && !["", "localhost", "127.0.0.1"].contains(&address)
     };
     let servers = members.iter().flat_map(|member| [member.machine.read.fact("admin_server"), member.machine.read.server()]);
-    let servers = servers.map(|url| url.trim_start_matches("https://").trim_end_matches('/'));
+    let servers = servers.map(|url| UrlParts::strip_scheme("https", url).trim_end_matches('/'));
     let endpoint = [text(&config["controlPlaneEndpoint"])].into_iter().chain(servers).find(is_shared);
     draft.set("api.endpoint", endpoint);
     if endpoint.is_some_and(|endpoint| planes.iter().all(|member| is_on_loopback(&member.machine.read, endpoint))) {

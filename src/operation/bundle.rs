@@ -9,6 +9,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use crate::address::UrlParts;
 use crate::clean;
 use crate::cluster::{Chart, Cluster};
 use crate::diagnostic::Diagnostic;
@@ -130,7 +131,7 @@ impl Work<'_> {
 
     fn fetch(&self, download: &Download) -> Result<PathBuf, Diagnostic> {
         let url = match self.request.mirror {
-            Some(mirror) => format!("{}/{}", mirror.trim_end_matches('/'), download.url.trim_start_matches("https://")),
+            Some(mirror) => format!("{}/{}", mirror.trim_end_matches('/'), UrlParts::strip_scheme("https", &download.url)),
             None => download.url.clone(),
         };
         self.cached(&format!("{} {:?}", download.url, download.sha256), &url, |part| {

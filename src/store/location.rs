@@ -6,6 +6,8 @@ use std::str::FromStr;
 
 use super::key::is_part;
 
+use crate::address::UrlParts;
+
 /// A folder or a place in a bucket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Location {
@@ -31,7 +33,7 @@ impl FromStr for Location {
 
     fn from_str(text: &str) -> Result<Self, LocationError> {
         let wrong = |why: &str, right: &str| LocationError { text: text.into(), why: why.into(), right: right.into() };
-        let Some((scheme, rest)) = text.split_once("://") else {
+        let UrlParts { scheme: Some(scheme), rest, .. } = UrlParts::split(text) else {
             return Err(match text {
                 "" => wrong("it is empty", FORMS),
                 _ if text.starts_with("file:") || text.starts_with("s3:") => wrong("`://` is missing", FORMS),

@@ -14,11 +14,11 @@ const PURE: &[(&str, &[&str])] = &[
     ("spec", &["address", "cluster", "desired", "clean", "digest"]),
     ("import.rs", &["spec"]),
     ("kops", &["address", "cluster", "spec", "import", "clean", "diagnostic", "shell"]),
-    ("kubeadm", &["cluster", "spec", "inspect", "import", "clean", "diagnostic"]),
+    ("kubeadm", &["address", "cluster", "spec", "inspect", "import", "clean", "diagnostic"]),
     ("desired", &["cluster", "digest"]),
     ("cost.rs", &["cluster", "desired"]),
     ("health.rs", &[]),
-    ("observed", &["desired", "health"]),
+    ("observed", &["desired", "health", "task"]),
     ("change.rs", &["cluster", "desired"]),
     ("task.rs", &["cluster"]),
     ("task", &["cluster"]),
@@ -237,4 +237,17 @@ fn machines_are_asked_only_through_a_connection() {
     let outside = sources("src").into_iter().filter(|source| !source.is_in(&["src/bootstrap"]));
     let asks = |source: Source| Vec::from_iter(positions(&source.shipped, "nodes.ask(").map(|at| source.place(at)));
     none(outside.flat_map(asks).collect(), "ask through `Connection`, which has the guards permit an edit first");
+}
+
+#[test]
+fn only_one_module_splits_a_url_at_its_scheme() {
+    let splits = |line: &&str| {
+        let arguments =
+            ["strip_prefix(\"", "trim_start_matches(\"", "split_once(\""].into_iter().flat_map(|call| line.split(call).skip(1));
+        arguments.filter_map(|rest| rest.split('"').next()).any(|text| text.ends_with("://"))
+    };
+    let others = sources("src").into_iter().filter(|source| !source.path.ends_with("address.rs"));
+    let findings =
+        others.filter_map(|source| Some(format!("{}: {}", source.path.display(), source.text.lines().find(splits)?.trim())));
+    none(findings.collect(), "use `address::UrlParts`");
 }

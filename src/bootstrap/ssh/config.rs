@@ -8,6 +8,7 @@ use tokio::process::Command;
 use tokio::sync::OnceCell;
 
 use super::{is_public_key, known_keys};
+use crate::address::UrlParts;
 use crate::cluster::{SshAuth, SshServer, without_comment};
 
 /// `Match exec` may run anything, and a login may wait for a machine that is off.
@@ -106,7 +107,7 @@ impl OpenSsh {
     async fn jump(&self, jumps: &str, target: &str) -> Vec<String> {
         let (before, last) = jumps.rsplit_once(',').unwrap_or(("", jumps));
         let before = ["-J", before].into_iter().filter(|_| !before.is_empty());
-        let last = format!("ssh://{}", last.trim_start_matches("ssh://"));
+        let last = format!("ssh://{}", UrlParts::strip_scheme("ssh", last));
         let rest = before.chain(["-o", "BatchMode=yes", "-W", target, "--", &last]).map(str::to_owned);
         ["ssh".to_owned()].into_iter().chain(self.options().await).chain(rest).collect()
     }

@@ -1,6 +1,7 @@
 //! IAM roles, instance profiles, and OIDC providers with their documents.
 
 use super::world::{Answer, Refusal, World, not_found};
+use crate::address::UrlParts;
 use crate::change::{Changed, Iam, Ref};
 use crate::cloud::codes::{ISSUER_UNREACHABLE, NOT_PUBLIC};
 use crate::cloud::resolve::known;
@@ -50,10 +51,10 @@ impl World {
     /// IAM contacts the issuer while it creates a provider without a thumbprint.
     fn reaches_issuer(&self, url: &str) -> bool {
         // As in the lab, this name stands for a CDN in front of a private bucket.
-        if let Some((bucket, prefix)) = url.trim_start_matches("https://").split_once(".cdn.example.com") {
+        if let Some((bucket, prefix)) = UrlParts::strip_scheme("https", url).split_once(".cdn.example.com") {
             return self.public_objects.contains_key(&format!("{bucket}{prefix}/{}", Issuer::DISCOVERY));
         }
-        let issuer = Issuer(url.trim_start_matches("https://").to_owned());
+        let issuer = Issuer(UrlParts::strip_scheme("https", url).to_owned());
         let exists = |document: &&str| self.public_objects.contains_key(&format!("{}/{}", issuer.bucket(), issuer.key(document)));
         !self.options.blocks_public_access && [Issuer::DISCOVERY, Issuer::KEYS].iter().all(exists)
     }

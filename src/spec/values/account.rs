@@ -3,6 +3,7 @@
 use super::hooks::SnapshotPlace;
 use super::names::is_label;
 use super::{not, texts};
+use crate::address::UrlParts;
 use crate::cluster::{Bucket, Selector};
 use crate::spec::problem::{Code, Fault, quoted};
 use crate::spec::read::Text;
@@ -153,7 +154,7 @@ impl Text for IssuerUrl {
     const WHAT: &'static str = "https://HOST/PATH of at most 70 characters, without a port";
 
     fn parse(text: &str) -> Result<Self, Fault> {
-        let rest = text.strip_prefix("https://").unwrap_or_default().trim_end_matches('/');
+        let rest = UrlParts::split_as("https", text).map_or("", |url| url.rest).trim_end_matches('/');
         let mut parts = rest.split('/');
         let is_valid = parts.next().is_some_and(|host| host.split('.').all(is_label)) && parts.all(is_path_segment);
         if is_valid && text.len() <= 70 { Ok(Self(rest.into())) } else { Err(not::<Self>(Code::PodRole, text)) }

@@ -2,6 +2,7 @@
 
 use super::names::is_label;
 use super::{is_of, texts};
+use crate::address::UrlParts;
 use crate::spec::problem::{Code, Fault};
 use crate::spec::read::Text;
 
@@ -24,7 +25,8 @@ pub(crate) enum ChartKind {
 impl ChartKind {
     pub fn of(text: &str) -> Option<Self> {
         let begins_plainly = |text: &str| text.starts_with(|c: char| c.is_ascii_alphanumeric());
-        match text.split_once("://") {
+        let url = UrlParts::split(text);
+        match url.scheme.map(|scheme| (scheme, url.rest)) {
             Some(("https", rest)) => (begins_plainly(rest) && is_of(rest, "-_.:/+~%")).then_some(Self::Url),
             Some(("oci", rest)) => {
                 rest.split_once('/').is_some_and(|(host, name)| is_of(host, "-.:") && is_of(name, "-_./")).then_some(Self::Oci)

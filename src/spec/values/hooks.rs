@@ -7,6 +7,7 @@ use toml::de::DeValue;
 use super::hosts::Socket;
 use super::names::{is_dns_name, is_label};
 use super::{is_of, not, texts};
+use crate::address::UrlParts;
 use crate::cluster::Bucket;
 use crate::cluster::hooks::is_owned;
 use crate::spec::problem::{Code, Fault, Findings, quoted};
@@ -163,7 +164,7 @@ impl Read for ProxyUrl {
             findings.error(&value.span(), wrong_type::<Self>(key, value));
             return None;
         };
-        match text.strip_prefix("http://").map(|rest| Socket::parse(rest.trim_end_matches('/'))) {
+        match UrlParts::split_as("http", text).map(|url| Socket::parse(url.rest.trim_end_matches('/'))) {
             Some(Ok(Socket { address, port: Some(port) })) => return Some(Self { host: address, port }),
             _ if text.contains('@') => {
                 let message = "a password in the proxy's URL would be in the state; name its variable in `credentials_env`";
