@@ -212,3 +212,20 @@ async fn a_database_whose_operator_is_down_stops_each_run_with_the_cause_of_that
     world.kube(|kube| kube.app("users").is_exempt = true);
     let _ = world.enter(ROLL).await.expect(1).says(&["shop/orders has 0 of 1"]).silent_about("shop/users");
 }
+
+/// The times are those of the stand-in, second by second. Waiting is noticed only at the next look, which the slack allows for.
+#[tokio::test(start_paused = true)]
+async fn an_upgrade_grows_only_by_the_starts_of_its_pods_and_the_watch_of_its_first_machines() {
+    for workers in [3, 9] {
+        let mut seconds = vec![];
+        for (settings, apps) in [("wait_for_pods = 'off'", workers), ("", 0), ("", workers)] {
+            let world = running(&spec(workers as u32, settings), &[web(apps)]).await;
+            let begun = tokio::time::Instant::now();
+            let _ = world.enter(UPGRADE).await.expect(0);
+            seconds.push(begun.elapsed().as_secs());
+        }
+        println!("{workers} workers: {seconds:?} s without the rule, without pods, and with both");
+        let [plain, idle, waiting] = seconds[..] else { panic!() };
+        assert!(idle <= plain && waiting <= plain + 2 * 30 + workers as u64 * (web(0).start + 5), "{workers}: {seconds:?}");
+    }
+}
