@@ -25,6 +25,10 @@ const NODE_LIMIT: usize = 32;
 pub trait Outside: Send + Sync {
     /// The world for one command; `command` is what is written into the lock.
     async fn env(&self, state: &Location, command: &str) -> Result<Env, OperationError>;
+    /// The same with the KMS key that this store's new objects get. Only a real bucket has a use for it.
+    async fn env_with_key(&self, state: &Location, command: &str, _kms_key: Option<String>) -> Result<Env, OperationError> {
+        self.env(state, command).await
+    }
     fn clock(&self) -> Arc<dyn Clock>;
     fn home(&self) -> Option<PathBuf>;
     fn variable(&self, name: &str) -> Option<String>;
@@ -87,6 +91,10 @@ impl Outside for Process {
     }
 
     async fn env(&self, state: &Location, command: &str) -> Result<Env, OperationError> {
+        self.env_with_key(state, command, None).await
+    }
+
+    async fn env_with_key(&self, state: &Location, command: &str, kms_key: Option<String>) -> Result<Env, OperationError> {
         let clock = self.clock();
         let objects: Arc<dyn Objects> = match state {
             Location::File(path) => {
@@ -99,8 +107,7 @@ impl Outside for Process {
                     Err(error) if error.code == "no region" => connect(Some("us-east-1"), &self.credentials).await,
                     answer => answer,
                 }?;
-                let key = self.variable("KUBEWRIGHT_KMS_KEY");
-                Arc::new(S3Objects::connect(&connection.sdk, bucket, prefix, key, Patience::default()))
+                Arc::new(S3Objects::connect(&connection.sdk, bucket, prefix, kms_key, Patience::default()))
             }
         };
         let host = gethostname::gethostname().to_string_lossy().into_owned();

@@ -18,6 +18,7 @@ use crate::diagnostic::Diagnostic;
 use crate::report::exit;
 use crate::run::{CommandKind, Env, Here, LockOptions, OperationError, SpecFile, registered_files};
 use crate::spec::{Assignment, Code, Loaded, Problems, SpecPaths, assign, place};
+use crate::store::Location;
 use crate::suggestion::{Meant, Suggestion, unmarked};
 
 /// Why a command ended early.
@@ -115,7 +116,7 @@ impl Session<'_> {
         self.env_at(&self.global.state).await
     }
 
-    pub async fn env_at(&self, state: &crate::store::Location) -> Result<Env, OperationError> {
+    pub async fn env_at(&self, state: &Location) -> Result<Env, OperationError> {
         let ui = self.ui.clone();
         let tell = move |text: &str| {
             let mut page = ui.page();
@@ -123,7 +124,19 @@ impl Session<'_> {
             ui.status(&page);
         };
         let lock = LockOptions { wait: self.global.lock_wait.unwrap_or_default(), report: Arc::new(tell) };
-        Ok(Env { lock, kind: self.kind, here: self.here(), ..self.outside.env(state, &self.command).await? })
+        let env = self.outside.env_with_key(state, &self.command, self.find_kms_key(state)).await?;
+        Ok(Env { lock, kind: self.kind, here: self.here(), ..env })
+    }
+
+    /// A key belongs to one bucket. S3 refuses a key of another region, and a backup must outlive the original's key.
+    pub fn find_kms_key(&self, store: &Location) -> Option<String> {
+        let [own, target] = ["KUBEWRIGHT_KMS_KEY", "KUBEWRIGHT_TARGET_KMS_KEY"].map(|name| self.outside.variable(name));
+        match (&self.global.state, store) {
+            (Location::S3 { bucket, .. }, Location::S3 { bucket: other, .. }) if bucket == other => own,
+            (Location::S3 { .. }, _) => target,
+            // A directory has no use for the key, so it is meant for the bucket.
+            (Location::File(_), _) => target.or(own),
+        }
     }
 
     /// kops's variable is not read: its bucket has another layout, and may hold a cluster of the same name.

@@ -131,6 +131,6 @@ fn snapshots(bucket: &Bucket, cluster: &str) -> [Value; 2] {
     let of_bucket = json!({"StringLike": {"kms:EncryptionContext:aws:s3:arn": places}});
     [
         allow("Snapshots", actions("s3", "DeleteObject ListBucket PutObject"), places, None),
-        allow("EncryptSnapshots", actions("kms", "GenerateDataKey"), json!("*"), Some(of_bucket)),
+        allow("EncryptSnapshots", actions("kms", "Decrypt GenerateDataKey"), json!("*"), Some(of_bucket)),
     ]
 }

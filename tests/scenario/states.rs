@@ -5,6 +5,7 @@ mod copies;
 mod files;
 mod guards;
 mod keys;
+mod kms;
 mod kubeconfigs;
 mod losses;
 mod moves;

@@ -34,8 +34,8 @@ const MAX_TEMPLATE: usize = 51_200;
 const OWN_BOUNDARY: &str = "set iam.permissions_boundary to a policy of your own that allows all that the roles need";
 
 pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refusal> {
-    let (cluster, state) = load_cluster(session, args).await?;
-    let bucket = state_bucket(session);
+    let mut bucket = state_bucket(session);
+    let (cluster, state) = load_cluster(session, args, bucket.as_mut()).await?;
     if args.machines {
         return Ok(show_machine_policies(session, cluster, bucket, state.as_ref()));
     }
@@ -132,7 +132,12 @@ fn warn_of_reach(session: &Session<'_>, needs: &Needs<'_>, state: Option<&State>
     warn_of_wider_boundary(session, needs);
 }
 
-async fn load_cluster(session: &Session<'_>, args: &IamPolicyArgs) -> Result<(Cluster, Option<State>), Refusal> {
+/// If it reads a state, `bucket` gets the KMS key that the state really has.
+async fn load_cluster(
+    session: &Session<'_>,
+    args: &IamPolicyArgs,
+    bucket: Option<&mut Bucket>,
+) -> Result<(Cluster, Option<State>), Refusal> {
     let name = session.cluster(args.cluster.as_deref());
     let mut edits = args.set.edits();
     let (path, bytes) = match (&args.file, args.flags != SpecFlags::default()) {
@@ -147,6 +152,9 @@ async fn load_cluster(session: &Session<'_>, args: &IamPolicyArgs) -> Result<(Cl
             let held = async { env.held(&env.name(name.as_deref()).await?).await }.await;
             let hint = "For a cluster that does not exist yet, add -f FILE, or its name and --zones ZONE.";
             let (_, held) = held.inspect_err(|_| session.say(hint))?;
+            if let Some(bucket) = bucket {
+                bucket.kms_key = bucket.kms_key.take().or(env.objects.describe(&held.state.cluster).kms_key);
+            }
             if edits.is_empty() {
                 return Ok((held.state.model.clone(), Some(held.state)));
             }
@@ -213,7 +221,7 @@ fn state_bucket(session: &Session<'_>) -> Option<Bucket> {
 fn read_bucket(session: &Session<'_>, location: &Location) -> Option<Bucket> {
     let Location::S3 { bucket, prefix } = location else { return None };
     let prefix = prefix.split_terminator('/').flat_map(|part| [part, "/"]).collect();
-    Some(Bucket { name: bucket.clone(), prefix, kms_key: session.outside.variable("KUBEWRIGHT_KMS_KEY") })
+    Some(Bucket { name: bucket.clone(), prefix, kms_key: session.find_kms_key(location) })
 }
 
 /// Refuses policies that would not be enough, or that IAM would reject.

@@ -30,6 +30,7 @@ use crate::clean::marked;
 use crate::store::{Condition, Object, ObjectError, Objects, StoreFacts, Version, check_key, folder_of};
 
 const POLICY: &str = "`export iam-policy` with this --state prints a policy that allows it";
+const KEY_POLICY: &str = "with that key in KUBEWRIGHT_KMS_KEY, `export iam-policy` prints a policy that allows it";
 const OVERRULED: &str = "no further IAM policy overrides that; ask the owner of the bucket or account to permit it";
 
 /// How long one call may take.
@@ -225,7 +226,13 @@ impl S3Objects {
             (403, _) | (_, "AccessDenied") => {
                 let path = if key.is_empty() { String::new() } else { format!("/{}", self.name(&key)) };
                 let partition = partition(client.config().region().map_or("", |region| region.as_ref()));
-                let advice = if crate::cloud::permissions::denial::overrides_allow(&text) { OVERRULED } else { POLICY };
+                let advice = if crate::cloud::permissions::denial::overrides_allow(&text) {
+                    OVERRULED
+                } else if text.contains("kms:") {
+                    KEY_POLICY
+                } else {
+                    POLICY
+                };
                 let message = format!("it needs {action} on arn:{partition}:s3:::{bucket}{path} ({code}: {text}); {advice}");
                 ObjectError::Denied { key, message }
             }

@@ -49,9 +49,9 @@ fn build_statements(cluster: &Cluster, uid: &str, partition: &str) -> Vec<Value>
         allow("SnapshotsList", actions("s3", "ListBucket"), json!(arn), Some(inside)),
     ];
     if bucket.kms_key.is_some() {
-        // The key may be named by an alias, which is no resource of a policy.
+        // The key may be named by an alias, which is no resource of a policy. S3 checks a Bucket Key by decrypting it.
         let of_bucket = json!({"StringLike": {"kms:EncryptionContext:aws:s3:arn": [arn, own]}});
-        all.push(allow("SnapshotsEncrypt", actions("kms", "GenerateDataKey"), json!("*"), Some(of_bucket)));
+        all.push(allow("SnapshotsEncrypt", actions("kms", "Decrypt GenerateDataKey"), json!("*"), Some(of_bucket)));
     }
     all
 }

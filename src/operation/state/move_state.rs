@@ -85,8 +85,14 @@ impl Transfer {
     pub(crate) fn warn_of_encryption(&self) -> Option<String> {
         let [old, new] = [&self.from, &self.to].map(|env| env.objects.describe(&self.name).kms_key);
         let target = self.to.objects.location();
-        old.filter(|_| new.is_none())
-            .map(|key| format!("the state has the KMS key {key}; in {target} it gets only that store's default encryption"))
+        let [from, to] = [&self.from, &self.to].map(|env| env.objects.bucket().map(|bucket| bucket.name));
+        let key = old?;
+        match new {
+            None => Some(format!("the state has the KMS key {key}; in {target} it gets only that store's default encryption")),
+            Some(new) => (new == key && from != to).then(|| {
+                format!("{target} uses the original's KMS key {key}, and is unreadable without it; KUBEWRIGHT_TARGET_KMS_KEY names another")
+            }),
+        }
     }
 
     /// The dry run.

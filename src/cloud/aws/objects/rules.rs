@@ -29,7 +29,7 @@ impl Encryption {
 
 #[derive(Default)]
 pub(super) struct Rules {
-    /// That of `KUBEWRIGHT_KMS_KEY`.
+    /// The key that the user has named for this bucket.
     named_key: Option<String>,
     /// What the first write without headers has got, or why it was denied.
     pub default: Option<Result<Encryption, String>>,
