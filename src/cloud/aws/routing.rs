@@ -51,7 +51,11 @@ impl AwsCloud {
         }
         let request = self.ec2.describe_addresses().set_filters(scoped(scope, "vpc-id"));
         let answer = send(&self.pace, &calls::DESCRIBE_ADDRESSES, Repeat::Harmless, || request.clone().send()).await?;
-        let seen = answer.addresses().iter().filter_map(|address| {
+        // The addresses that load balancers manage count towards no quota.
+        let is_of_balancer =
+            |managed: &sdk::ServiceManaged| matches!(managed, sdk::ServiceManaged::Alb | sdk::ServiceManaged::Nlb);
+        let own = answer.addresses().iter().filter(|address| !address.service_managed().is_some_and(is_of_balancer));
+        let seen = own.filter_map(|address| {
             Some(Address {
                 allocation: address.allocation_id()?.to_owned(),
                 public: address.public_ip()?.to_owned(),

@@ -386,3 +386,12 @@ async fn every_page_is_read_and_a_listing_that_goes_in_circles_is_refused() {
     assert!(cloud.vpcs(&scope).await.is_err());
     assert_eq!(bodies.lock().unwrap().len(), 2);
 }
+
+#[tokio::test]
+async fn the_addresses_of_load_balancers_are_not_listed() {
+    let item = |more: &str| format!("<item><allocationId>eipalloc-1</allocationId><publicIp>192.0.2.1</publicIp>{more}</item>");
+    let items = [item(""), item("<serviceManaged>alb</serviceManaged>"), item("<serviceManaged>nlb</serviceManaged>")].concat();
+    let answer = format!("<DescribeAddressesResponse><addressesSet>{items}</addressesSet></DescribeAddressesResponse>");
+    let (cloud, _) = cloud(vec![xml(200, &answer)]).await;
+    assert_eq!(cloud.list_addresses(&Scope::Region).await.unwrap().len(), 1);
+}
