@@ -82,6 +82,9 @@ fn list_simulations(resources: &Value) -> Vec<(Value, bool)> {
     for (subject, purpose, may) in [
         ("acme/clusters:environment:production", "apply", true),
         ("acme/clusters:pull_request", "apply", false),
+        ("acme/clusters:environment:repair", "repair", true),
+        ("acme/clusters:environment:repair", "apply", false),
+        ("acme/clusters:pull_request", "repair", false),
         ("acme/clusters:pull_request", "plan", true),
         ("acme@1/clusters@2:environment:production", "apply", true),
         ("acme@1/other@3:environment:production", "apply", false),

@@ -41,7 +41,7 @@ fn build_bucket_arn(resource: &str) -> Value {
 }
 
 fn retain(kind: &str, properties: Value) -> Value {
-    // A failed first deployment leaves nothing that would be in the way of the second one.
+    // A failed first deployment leaves no bucket that would be in the way of the second one.
     json!({"Type": kind, "DeletionPolicy": "RetainExceptOnCreate", "UpdateReplacePolicy": "Retain", "Properties": properties})
 }
 
@@ -88,7 +88,7 @@ impl<'a> Stack<'a> {
         build_arn(&format!("role{}{name}", self.path()))
     }
 
-    /// The roles `apply` and `plan`. An account can have only one provider for GitHub.
+    /// The roles `apply` and `plan`, and a scheduled job's right to assume `repair`. An account can have only one provider for GitHub.
     pub fn add_pipeline(&mut self, repository: &str, has_provider: bool) {
         let provider = if has_provider {
             build_arn(&format!("oidc-provider/{GITHUB}"))
@@ -109,6 +109,11 @@ impl<'a> Stack<'a> {
         };
         let apply = self.add_role("apply", trust(&["environment:production"]));
         self.trusted.push(apply);
+        let repair =
+            self.resources.get_mut("repair").and_then(|role| role.pointer_mut("/Properties/AssumeRolePolicyDocument/Statement"));
+        if let Some(Value::Array(statements)) = repair {
+            statements.extend(trust(&["environment:repair"]));
+        }
         self.add_role("plan", trust(&["pull_request", "ref:refs/heads/main"]));
     }
 
