@@ -47,6 +47,10 @@ pub enum NodeTask {
     Label,
     /// Registers the deleted Node of a running machine again, and gives a Node the labels that it has lost.
     Register,
+    /// Gives a machine back the files that were deleted, and reverts the edits that keep its components from working.
+    RestoreFiles,
+    /// The same of the objects of kube-proxy, the pod network and CoreDNS. It also deletes Nodes that have no machine.
+    RestoreObjects,
     /// What a machine that was made by an earlier version lacks of what new ones get; all that a bastion gets.
     Maintain,
     /// Brings `authorized_keys` of a machine to the spec's keys. A new key has to log in before the old one is removed.
@@ -130,6 +134,25 @@ pub enum NodeTask {
     Unmanage,
 }
 
+/// A file or an object that a task restores.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct OwnedPart {
+    /// The component or the add-on that it belongs to.
+    pub owner: String,
+    /// A path, `NAMESPACE/KIND/NAME`, or the name of a Node.
+    pub name: String,
+    /// Otherwise it is missing, or cannot be read.
+    pub is_edited: bool,
+}
+
+/// Owners whose names no add-on can have.
+impl OwnedPart {
+    pub const KUBE_PROXY: &str = "system/kube-proxy";
+    pub const POD_NETWORK: &str = "system/pod-network";
+    pub const CORE_DNS: &str = "system/coredns";
+    pub const NODES: &str = "system/nodes";
+}
+
 /// Something that [`NodeTask::Maintain`] brings, and which roles get it.
 pub type Upkeep = (&'static str, fn(Role) -> bool);
 
@@ -182,6 +205,8 @@ impl NodeTask {
             Self::Login => &settings::LOGIN,
             Self::VirtualIp => &settings::VIRTUAL_IP,
             Self::Label => &settings::LABEL,
+            Self::RestoreFiles => &settings::RESTORE_FILES,
+            Self::RestoreObjects => &settings::RESTORE_OBJECTS,
             Self::Maintain => &settings::MAINTAIN,
             Self::Authorize => &settings::AUTHORIZE,
             Self::Configure => &settings::CONFIGURE,

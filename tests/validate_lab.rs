@@ -63,6 +63,9 @@ impl Site<'_> {
 
     /// Types what validate said, as a person would: in the lab, with its key and an exported kubeconfig.
     fn type_in(&self, command: &str) {
+        if let Some(own) = command.strip_prefix("kubewright ") {
+            return drop(self.cluster.ok(&Vec::from_iter(own.split_whitespace())));
+        }
         let config = self.cluster.path("kubeconfig");
         self.cluster.ok(&["export", "kubeconfig", &self.cluster.name, "--kubeconfig", &config]);
         let key = "ssh -i ~/.ssh/id_ed25519 -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=ERROR ";
@@ -93,13 +96,12 @@ fn kubelet(site: &Site<'_>) {
     site.works();
 
     let config = "/var/lib/kubelet/config.yaml";
-    site.worker.sh(&format!("cp -p {config} /var/tmp/ && echo 'nonsense: [' >{config} && systemctl restart kubelet"));
-    let next = site.says("the kubelet crashes");
-    assert!(next.contains("journalctl --unit=kubelet"), "{next}");
+    site.worker.sh(&format!("echo 'nonsense: [' >{config} && systemctl restart kubelet"));
+    let next = site.says(&format!("{config} on nodes-us-east-1a-1 is damaged"));
     // Between two crashes it is only starting.
-    let own = |what: &str| what.contains("kubelet config file") || what.contains(config);
+    let own = |what: &str| what.contains("kubelet config file");
     until("its own last words", LIMIT, || site.validation()["problems"][0]["what"].as_str().is_some_and(own));
-    site.worker.sh(&format!("cp -p /var/tmp/config.yaml {config} && systemctl restart kubelet"));
+    site.type_in(&next);
     site.works();
 }
 
@@ -117,12 +119,12 @@ fn runtime_and_network(site: &Site<'_>) {
 
 fn add_ons(site: &Site<'_>) {
     site.control_plane.sh(&format!("{KUBE} -n kube-system scale deployment/coredns --replicas=0"));
-    let next = site.says("coredns has no replicas");
+    let next = site.says("(spec.replicas), and it has no pods");
     site.type_in(&next);
     site.works();
 
     site.control_plane.sh(&format!("{KUBE} -n kube-system delete daemonset/kube-proxy"));
-    let next = site.says("kube-proxy is missing");
+    let next = site.says("the DaemonSet kube-system/kube-proxy was deleted");
     site.type_in(&next);
     site.works();
 
@@ -143,13 +145,14 @@ fn etcd(site: &Site<'_>) {
 
     let manifest = "/etc/kubernetes/manifests/etcd.yaml";
     site.control_plane.sh(&format!("mv {manifest} /var/tmp/"));
-    site.says("the API server of control-plane-us-east-1a-1 does not answer: etcd does not run");
-    site.control_plane.sh(&format!("mv /var/tmp/etcd.yaml {manifest}"));
+    site.type_in(&site.says(&format!("{manifest} on control-plane-us-east-1a-1 was deleted")));
     site.works();
 }
 
 fn unreachable(site: &Site<'_>) {
     let lab = site.cluster.lab;
+    // With the earlier outages, its Node would count as flapping.
+    site.worker.sh("systemctl restart kubelet");
     lab.ask(&["cut", &site.worker.instance]);
     site.says("nodes-us-east-1a-1");
     let first = site.validation()["problems"][0]["what"].as_str().unwrap_or_default().to_owned();

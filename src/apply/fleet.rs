@@ -43,6 +43,7 @@ pub fn fleet_of(state: &State, inputs: &NodeInputs, addresses: &Addresses) -> Fl
                 .clone()
                 .filter(|_| group.role.serves_api() && node.is_some_and(|node| node.phase != NodePhase::Leaving)),
             spot: None,
+            parts: vec![],
             trusts_two_cas: inputs.pki.trusts_two(),
             restores_etcd: state.restores_etcd(),
             trial: state.wanted_trial().filter(|_| group.role.serves_api()).cloned(),

@@ -10,7 +10,7 @@ use crate::apply::work::{Performed, Shared};
 use crate::apply::world::World;
 use crate::apply::{drain, wait};
 use crate::bootstrap::{Events, NodeError, NodeEvent};
-use crate::cluster::Role;
+use crate::cluster::{Cluster, Role};
 use crate::desired::addons::digests;
 use crate::desired::authentication::digest_logins;
 use crate::desired::customization::{cilium_values, customized};
@@ -18,9 +18,15 @@ use crate::desired::settings::{registries, told};
 use crate::recipe::Fleet;
 use crate::recipe::bootstrap_revision;
 use crate::recorded::{OnFailure, State, TaskTarget, judge_failure};
-use crate::task::NodeTask;
+use crate::task::{NodeTask, OwnedPart};
 
-pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone: Option<String>) -> Result<Performed, Failure> {
+pub(super) async fn node(
+    shared: &Arc<Shared>,
+    task: NodeTask,
+    slot: &str,
+    gone: Option<String>,
+    parts: &[OwnedPart],
+) -> Result<Performed, Failure> {
     let world = &shared.world;
     // Before anything is recorded of it: a machine that only waits is not leaving yet.
     let _turn = match task {
@@ -36,7 +42,11 @@ pub(super) async fn node(shared: &Arc<Shared>, task: NodeTask, slot: &str, gone:
         let slot = slot.to_owned();
         record(world, move |state| state.announce(task, &slot)).await?;
     }
-    let fleet = Arc::new(fleet(shared, task, slot, gone.clone()).await?);
+    let mut fleet = fleet(shared, task, slot, gone.clone()).await?;
+    if let Some(machine) = fleet.machines.get_mut(slot) {
+        machine.parts = parts.to_vec();
+    }
+    let fleet = Arc::new(fleet);
     let target = Arc::new(describe_target(&fleet, task, slot, gone, &world.uid));
     let writes = world.record.state().list_writes_before(task, &target);
     for write in writes {
@@ -207,10 +217,26 @@ async fn fleet(shared: &Shared, task: NodeTask, slot: &str, gone: Option<String>
     if let Some(gone) = gone {
         with_gone(&mut fleet, slot, gone);
     }
+    if matches!(task, NodeTask::RestoreFiles | NodeTask::RestoreObjects) {
+        use_own_settings(&mut fleet, &state, slot);
+    }
     if let (NodeTask::Divert, Some(worker)) = (task, fleet.machines.get_mut(slot)) {
         for (.., record) in state.served(&inputs.cluster, Role::ControlPlane).filter(|(_, node, _)| node.withdrawn.is_some()) {
             worker.peers.planes.retain(|address| Some(address) != record.private_address.as_ref());
         }
     }
     Ok(fleet)
+}
+
+/// A restore gives a machine the settings that have worked. Those of a changed spec follow by the task that can roll them back.
+fn use_own_settings(fleet: &mut Fleet, state: &State, slot: &str) {
+    let (Some(node), Some(machine)) = (state.nodes.get(slot), fleet.machines.get(slot)) else { return };
+    let fits = |cluster: &&Cluster| {
+        cluster.group(&machine.group).is_some_and(|group| state.expect_settings(cluster, group).contains(&node.settings))
+    };
+    if let Some(applied) = state.applied_model.as_ref().filter(fits) {
+        // These have the operator's paths, and the interfaces of the hosts.
+        let Cluster { ssh, packages, network, .. } = fleet.cluster.clone();
+        fleet.cluster = Cluster { ssh, packages, network, ..state.with_leaving(applied) };
+    }
 }

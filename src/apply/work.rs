@@ -63,7 +63,7 @@ pub async fn perform(shared: &Arc<Shared>, action: &Action) -> Result<Performed,
             }
             Ok(Performed::Done(made))
         }
-        Work::Node { task, slot, instance } => task::node(shared, *task, slot, instance.clone()).await,
+        Work::Node { task, slot, instance, parts } => task::node(shared, *task, slot, instance.clone(), parts).await,
     }
 }
 

@@ -117,6 +117,11 @@ impl FakeNodes {
         inner.answers.push((query, slot.into(), said.map(Into::into).map_err(Into::into)));
     }
 
+    /// Every question gets its usual answer again.
+    pub fn forget_answers(&self) {
+        self.lock().answers.clear();
+    }
+
     /// A machine is off, or its network is: it answers nothing, and the others see that.
     pub fn silence(&self, instance: &str) {
         self.lock().silent.insert(instance.into());
@@ -161,6 +166,15 @@ impl FakeNodes {
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Inner> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Whether a task has restored what an answer has reported.
+fn is_outdated_by(query: &Query, task: NodeTask) -> bool {
+    match task {
+        NodeTask::RestoreFiles => matches!(query, Query::Touched | Query::ComparedFiles),
+        NodeTask::RestoreObjects | NodeTask::Addons => *query == Query::OwnedObjects,
+        _ => false,
     }
 }
 
@@ -254,6 +268,7 @@ impl Nodes for FakeNodes {
             inner.hosts.entry(machine.instance.clone()).or_default().write(task, &fleet, machine);
         }
         if fault.is_none() {
+            inner.answers.retain(|(query, of, _)| !is_outdated_by(query, task) || (task == NodeTask::RestoreFiles && of != slot));
             inner.keys.write(task, &fleet, slot);
             machine.into_iter().for_each(|machine| inner.journals.write(task, &fleet, machine));
         }
@@ -357,6 +372,8 @@ impl NodeReader for FakeNodes {
             | Query::Charts
             | Query::DrainCheck { .. } => String::new(),
             Query::NodeLabels | Query::Manifests | Query::Refusals | Query::Differences | Query::Admitted => String::new(),
+            Query::Touched | Query::ComparedFiles | Query::Symptoms(_) | Query::Flapping => String::new(),
+            Query::OwnedObjects => "listed\n".into(),
             Query::Objects(_) | Query::Edit { .. } => answer_drain(&query).unwrap_or_default(),
             Query::Pods | Query::Volumes => serde_json::json!({ "items": [] }).to_string(),
             Query::Vitals | Query::Look | Query::Certificates | Query::News | Query::Dump | Query::OldCa(_) => String::new(),

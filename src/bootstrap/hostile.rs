@@ -197,6 +197,28 @@ fn script(step: &steps::Step) -> &str {
 }
 
 /// Renders everything that this place leads to; YAML is compared with its model on the way.
+/// The queries of the comparison, and the steps that restore each thing that it covers.
+fn restore_everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
+    use crate::recipe::installed;
+    use crate::task::OwnedPart;
+    let (node, files) = (&place.machine.node, installed::list_owned_files(place.cluster, place.group)?);
+    let owners = [OwnedPart::KUBE_PROXY, OwnedPart::POD_NETWORK, OwnedPart::CORE_DNS, OwnedPart::NODES];
+    let objects = owners.map(|owner| OwnedPart { owner: owner.into(), name: format!("{node}/{node}"), is_edited: true });
+    let files = files.into_iter().map(|file| OwnedPart {
+        is_edited: file.component == "kubelet",
+        owner: file.component.into(),
+        name: file.path,
+    });
+    let machine = Machine { parts: files.chain(objects).collect(), ..place.machine.clone() };
+    let mut scripts =
+        installed::query_touched(place)? + &installed::query_files(place)? + &installed::query_objects(place.cluster)?;
+    scripts += &installed::query_symptoms(place, std::slice::from_ref(node))?;
+    for task in [NodeTask::RestoreFiles, NodeTask::RestoreObjects] {
+        scripts.extend(crate::recipe::node::steps(task, Place { machine: &machine, ..place }, pki, None)?.iter().map(script));
+    }
+    Ok(scripts)
+}
+
 fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     let discovery = Discovery { token: Secret::new("abcdef.0123456789abcdef"), ca_cert_hash: "sha256:00".into() };
     let mut scripts = String::new();
@@ -205,6 +227,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
         NodeTask::InitEtcd | NodeTask::JoinEtcd | NodeTask::Addons | NodeTask::AllAddons | NodeTask::BootstrapData => false,
         // It is among `works`.
         NodeTask::Snapshot | NodeTask::RestoreEtcd => false,
+        NodeTask::RestoreFiles | NodeTask::RestoreObjects => false,
         NodeTask::Network => matches!(place.cluster.network.cni, crate::cluster::Cni::Flannel | crate::cluster::Cni::Cilium),
         NodeTask::Migrate => place.group.role.serves_api(),
         NodeTask::Divert => !place.machine.peers.planes.is_empty(),
@@ -217,6 +240,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
         }
     }
     scripts += &crate::recipe::adoption::compare(place)?;
+    scripts += &restore_everything(place, pki)?;
     scripts +=
         &steps::body("answer", json!({"unit": place.machine.slot, "number": place.machine.node, "answer": place.machine.node}))?;
     for work in works(place.machine) {
@@ -241,7 +265,9 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     }
     let (node, address) = (&place.machine.node, &place.machine.private_address);
     scripts += &render("steps/taken.sh.j2", json!({"node": node, "address": address}))?;
-    for query in ["admitted", "kubeadm", "manifests", "node-labels", "patches", "read-keys", "refusals", "sandboxes", "stuck"] {
+    for query in
+        ["admitted", "flapping", "kubeadm", "manifests", "node-labels", "patches", "read-keys", "refusals", "sandboxes", "stuck"]
+    {
         scripts += &steps::body(query, json!({}))?;
     }
     scripts += &steps::body("metrics-firewall", json!({"ipv4": node, "ipv6": address}))?;

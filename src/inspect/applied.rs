@@ -8,6 +8,8 @@ use crate::task::NodeTask;
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Applied {
     tasks: BTreeSet<String>,
+    /// Its Node has been Ready once.
+    pub has_joined: bool,
     /// The addresses of control-plane nodes or etcd members that it is pointed at.
     pub peers: BTreeSet<String>,
     /// The cluster's add-ons with their digests, if it is a control-plane node. An empty digest: it was not finished.
@@ -23,6 +25,7 @@ impl Applied {
         for line in text.lines().map(clean::line) {
             match line.split(' ').collect::<Vec<_>>().as_slice() {
                 ["done", task] => drop(applied.tasks.insert((*task).into())),
+                ["joined"] => applied.has_joined = true,
                 ["peer", address] => drop(applied.peers.insert((*address).into())),
                 ["addon", name] => drop(applied.addons.entry((*name).into()).or_default()),
                 ["addon", name, digest] => drop(applied.addons.insert((*name).into(), (*digest).into())),

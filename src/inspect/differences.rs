@@ -14,7 +14,7 @@ use crate::desired::settings::{Difference, Said, differences};
 use crate::diagnostic::Diagnostic;
 
 /// Keys that a change of settings keeps, or that have no effect on a machine that has joined.
-const IGNORED: [&str; 8] = [
+pub(super) const IGNORED: [&str; 8] = [
     // The certificate itself is compared.
     "ConfigMap/kubeadm-config.ClusterConfiguration.apiServer.certSANs",
     "etcd.--initial-cluster",
@@ -56,7 +56,8 @@ impl Differences {
                 ["gets", name, encoded] => (&mut gets, name, encoded),
                 _ => continue,
             };
-            add_component(settings, name, encoded)
+            let text = STANDARD.decode(encoded).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+            text.and_then(|text| add_component(settings, name, &text))
                 .ok_or_else(|| format!("the settings of {} cannot be read", clean::line(name)))?;
         }
         // containerd prints the options of a runtime only if its file names them, as `containerd config default` does.
@@ -78,16 +79,28 @@ impl Differences {
     }
 }
 
-fn add_component(settings: &mut Said, name: &str, encoded: &str) -> Option<()> {
-    let text = String::from_utf8(STANDARD.decode(encoded).ok()?).ok().filter(|text| !text.is_empty())?;
+/// The settings in which two texts of a component differ. `None`: one of them cannot be read.
+pub(super) fn compare_settings(name: &str, was: &str, is: &str) -> Option<Vec<Difference>> {
+    let (mut old, mut new) = (Said::new(), Said::new());
+    add_component(&mut old, name, was)?;
+    add_component(&mut new, name, is)?;
+    Some(differences(old, new).into_iter().map(redact).collect())
+}
+
+fn add_component(settings: &mut Said, name: &str, text: &str) -> Option<()> {
     match name {
+        _ if text.is_empty() => return None,
+        "kubelet-flags" => {
+            let flags = text.lines().find_map(|line| line.strip_prefix("KUBELET_KUBEADM_ARGS="))?.trim_matches(['"', '\'']);
+            add_command(settings, "kubelet", ["kubelet"].into_iter().chain(flags.split_whitespace()));
+        }
         "certificate" => settings.extend(text.lines().map(|san| (format!("certificate.{san}"), "a name of the API".into()))),
         "kubelet-command" => add_command(settings, "kubelet", text.lines()),
-        "containerd" => add_fields(settings, name, &toml::from_str(&text).ok()?),
-        "kubelet" | "kube-proxy" | "coredns" => add_fields(settings, name, &parse_yaml(&text)?),
-        "object" => add_object(settings, parse_yaml(&text)?)?,
-        _ if name.ends_with(".service") => units::add_unit(settings, name, &text),
-        _ => add_pod(settings, name, parse_yaml(&text)?)?,
+        "containerd" => add_fields(settings, name, &toml::from_str(text).ok()?),
+        "kubelet" | "kube-proxy" | "coredns" => add_fields(settings, name, &parse_yaml(text).filter(Value::is_object)?),
+        "object" => add_object(settings, parse_yaml(text)?)?,
+        _ if name.ends_with(".service") => units::add_unit(settings, name, text),
+        _ => add_pod(settings, name, parse_yaml(text)?)?,
     }
     Some(())
 }

@@ -45,6 +45,12 @@ pub struct Look {
     pub runtime_unit: String,
     /// Files in `/etc/cni/net.d`.
     pub cni: Option<u64>,
+    /// The runtime has not read them.
+    #[serde(skip)]
+    pub is_cni_unloaded: bool,
+    /// The name of its Node, if its host name is another one.
+    #[serde(skip)]
+    pub lost_name: Option<String>,
     pub disk_free_kib: Option<u64>,
     /// Only if etcd has its own file system.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -100,6 +106,8 @@ impl Look {
             containerd: text("containerd"),
             runtime_unit: UNITS.into_iter().find(|unit| *unit == text("runtime_unit")).unwrap_or("containerd").into(),
             cni: number("cni"),
+            is_cni_unloaded: text("cni_unloaded") == "yes",
+            lost_name: Some(text("lost_name")).filter(|name| is_host_name(name)),
             disk_free_kib: number("disk_free_kib"),
             etcd_free_kib: number("etcd_free_kib"),
             inodes_free: number("inodes_free"),
@@ -139,6 +147,19 @@ impl Look {
         self.certificate == "expired"
     }
 
+    /// Whether its components would fail with any settings.
+    pub fn fails_with_any_files(&self) -> bool {
+        self.has_damaged_etcd()
+            || self.has_expired()
+            || self.has_full_etcd_volume()
+            || self.has_full_disk()
+            || self.lost_name.is_some()
+    }
+
+    fn has_full_disk(&self) -> bool {
+        self.disk_free_kib.is_some_and(|free| free < 100 * 1024)
+    }
+
     /// etcd needs 64 MB for each segment of its log.
     pub fn has_full_etcd_volume(&self) -> bool {
         self.etcd_free_kib.is_some_and(|free| free < 100 * 1024)
@@ -159,7 +180,7 @@ impl Look {
         if self.has_full_etcd_volume() {
             return cause("etcd's volume has no space left".into(), "df -h /var/lib/etcd");
         }
-        if self.disk_free_kib.is_some_and(|free| free < 100 * 1024) {
+        if self.has_full_disk() {
             return cause(
                 format!("the disk is full: {} MiB are free on /var/lib", self.disk_free_kib.unwrap_or_default() / 1024),
                 "df -h",
@@ -186,6 +207,10 @@ impl Look {
         if !["", "active", "activating", "reloading"].contains(&self.kubelet.as_str()) {
             return cause(format!("the kubelet is {}", self.kubelet), "systemctl start kubelet");
         }
+        if let Some(name) = &self.lost_name {
+            let fix = format!("'hostname {name} && echo {name} | sudo tee /etc/hostname && sudo systemctl restart kubelet'");
+            return cause(format!("its host name was changed, and its kubelet may only act as {name}"), &fix);
+        }
         if let Some((name, said)) = self.ended.first_key_value() {
             let because = if self.has_damaged_etcd() { ", because its data is damaged" } else { "" };
             return cause(format!("{name} does not run{because}: {said}"), "crictl ps --all");
@@ -193,11 +218,24 @@ impl Look {
         if self.cni == Some(0) {
             return cause("/etc/cni/net.d is empty: the pod network has not been set up here".into(), "");
         }
+        if self.is_cni_unloaded {
+            let unit = &self.runtime_unit;
+            return cause(
+                format!("{unit} has not loaded the pod network from /etc/cni/net.d"),
+                &format!("systemctl restart {unit}"),
+            );
+        }
         if !self.kubelet.is_empty() && !self.joined {
             return cause("it has no kubelet.conf: it has not joined".into(), "");
         }
         cause::guess(&self.kubelet_log).and_then(|known| cause(known, "journalctl --unit=kubelet --lines=50"))
     }
+}
+
+/// Such a name is safe in a command.
+fn is_host_name(name: &str) -> bool {
+    name.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && name.chars().all(|one| one.is_ascii_alphanumeric() || ".-".contains(one))
 }
 
 /// Splits `@SECONDS LINE`.
@@ -207,7 +245,7 @@ fn split_age(text: &str) -> (f64, &str) {
 }
 
 /// What went wrong, from a line of etcd's JSON or of klog.
-fn extract_error(line: &str) -> String {
+pub(super) fn extract_error(line: &str) -> String {
     let said = match serde_json::from_str::<serde_json::Value>(line) {
         Ok(fields) if fields.get("msg").is_some() => {
             Vec::from_iter(["msg", "error"].iter().filter_map(|name| fields.get(*name)?.as_str())).join(": ")
@@ -249,6 +287,9 @@ mod tests {
             ),
             ("fact containerd active", "fact containerd inactive", "containerd is inactive", "systemctl restart containerd"),
             ("fact cni 1", "fact cni 0", "/etc/cni/net.d is empty", ""),
+            ("fact cni 1", "fact cni 1\nfact cni_unloaded yes", "has not loaded the pod network", "systemctl restart containerd"),
+            ("fact cni 1", "fact cni 1\nfact lost_name i-1", "its host name was changed", "hostname i-1 "),
+            ("fact cni 1", "fact cni 0\nfact lost_name i-1;reboot", "/etc/cni/net.d is empty", ""),
             ("44511904", "20480", "20 MiB are free", "df -h"),
             ("fact clock 1000.4", "fact clock 1700.4", "700 s ahead", "timedatectl"),
             ("fact clock 1000.4", "fact clock 400.4", "600 s behind", "timedatectl"),

@@ -25,6 +25,16 @@ pub enum Query {
     Volumes,
     /// Whether a machine's static pods are those of their manifests: [`Manifests`].
     Manifests,
+    /// Which of the files that kubewright owns are missing, or have changed since it wrote them; one path on each line.
+    Touched,
+    /// How those files differ from the spec: [`installed::judge_files`].
+    ComparedFiles,
+    /// The objects that kubewright has installed: [`installed::Objects`].
+    OwnedObjects,
+    /// What fails beside a deleted or edited object, with the pods of these namespaces: [`installed::Symptoms`].
+    Symptoms(Vec<String>),
+    /// The Events of Nodes whose readiness changes: [`find_flapping`].
+    Flapping,
     /// The files of a host that plain kubeadm has set up: [`kubeadm::KubeadmHost`].
     Kubeadm,
     /// Asks a machine's repositories for updates: [`Patches`].

@@ -6,17 +6,32 @@ use crate::cluster::NodeLabels;
 use crate::desired::ResourceId;
 use crate::health::Mark;
 use crate::inspect::{self, LocalVolume, Query};
-use crate::observed::{Instance, Observed};
+use crate::observed::{Installed, Instance, Observed};
 use crate::recorded::State;
 use crate::run::Env;
-use crate::run::control_plane::ask;
+use crate::run::control_plane::{ask, ask_through, connect};
 
-/// Every plan asks this, so it does not wait long. Without `observed` it asks at the recorded addresses.
-pub(crate) async fn list_node_labels(env: &Env, state: &State, observed: Option<&Observed>) -> Option<NodeLabels> {
+/// What every plan asks the cluster. It does not wait long.
+#[derive(Default)]
+pub(crate) struct Inside {
+    pub node_labels: Option<NodeLabels>,
+    pub installed: Installed,
+}
+
+/// Without `observed` it asks at the recorded addresses.
+pub(crate) async fn look_inside(env: &Env, state: &State, observed: Option<&Observed>) -> Inside {
     if !state.has_run() || state.stopped.is_some() {
-        return None;
+        return Inside::default();
     }
-    inspect::node_labels(&ask(env, state, observed, Query::NodeLabels, 5).await.ok()?)
+    let Ok(live) = connect(env, state, observed).await else { return Inside::default() };
+    // A machine answers one question at a time. The labels come last, because an API that hangs would hold up the files.
+    let installed = Box::pin(super::installed::compare(env, state, &live, observed)).await;
+    let is_unchecked = |slot| installed.unchecked_machines.contains_key(slot);
+    if installed.unchecked_objects.is_some() && live.fleet.ready_control_planes.iter().all(is_unchecked) {
+        return Inside { node_labels: None, installed };
+    }
+    let labels = Box::pin(ask_through(env, &live, observed, Query::NodeLabels, 5)).await;
+    Inside { node_labels: labels.ok().and_then(|text| inspect::node_labels(&text)), installed }
 }
 
 /// Whether every recorded machine runs at its recorded addresses. Then answers from before the account was read still hold.

@@ -6,6 +6,7 @@ pub(crate) mod delegation;
 pub(crate) mod domains;
 pub(crate) mod hosts;
 pub mod images;
+pub(crate) mod installed;
 pub(crate) mod keys;
 pub mod kubeadm;
 mod pod_roles;

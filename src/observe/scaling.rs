@@ -42,6 +42,38 @@ pub async fn instances(cloud: &dyn CloudReader, state: &State) -> Result<Vec<Ins
     Ok(all.into_iter().filter(|one| one.is_live() && !one.tags.contains_key(tags::CLUSTER_UID)).collect())
 }
 
+/// Running members of these groups that lack a tag by which they are found, with their instance groups.
+/// More members than one page holds are not checked, so that a plan's calls do not grow with them.
+pub async fn find_untagged(
+    cloud: &dyn CloudReader,
+    state: &State,
+    groups: &[ScalingGroup],
+) -> Result<Vec<(String, Instance)>, CloudError> {
+    const PAGE: usize = 1000;
+    let members = groups.iter().flat_map(|group| group.members.iter().map(move |member| (member, group.instance_group())));
+    let mut unseen =
+        BTreeMap::from_iter(members.filter(|(member, _)| member.serves()).map(|(member, group)| (&member.id, group)));
+    if unseen.len() > PAGE {
+        return Ok(vec![]);
+    }
+    let is_tagged = |one: &Instance, group: &str| {
+        one.tags.get(tags::SCALED_IN) == Some(&state.uid) && one.tags.get(tags::GROUP).is_some_and(|own| own == group)
+    };
+    let wider = state.resources.get(&ResourceId::Vpc).map_or(Scope::Region, |vpc| Scope::Vpc(vpc.id.clone()));
+    let mut untagged = vec![];
+    // The second listing is needed only if the first lacks a member.
+    for scope in [Scope::Tag(tags::SCALED_IN.into(), state.uid.clone()), wider] {
+        if unseen.is_empty() {
+            break;
+        }
+        for instance in cloud.instances(&scope).await? {
+            let Some(group) = unseen.remove(&instance.id) else { continue };
+            untagged.extend((instance.runs() && !is_tagged(&instance, group)).then(|| (group.to_owned(), instance)));
+        }
+    }
+    Ok(untagged)
+}
+
 /// The launch templates that others have made for such instances.
 pub async fn their_templates(cloud: &dyn CloudReader, state: &State) -> Result<Vec<LaunchTemplate>, CloudError> {
     let scope = Scope::Tag(tags::SCALED_IN.into(), state.uid.clone());

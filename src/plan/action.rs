@@ -141,6 +141,9 @@ pub enum Work {
         /// Instance of a [`NodeTask::Forget`]: the machine is gone, only its Node object is left.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         instance: Option<String>,
+        /// The files or objects that it restores.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        parts: Vec<crate::task::OwnedPart>,
     },
 }
 

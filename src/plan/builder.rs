@@ -77,6 +77,8 @@ pub struct Builder<'a> {
     pub capacity: Vec<ActionId>,
     /// What opens the way to the machines: work on them waits for it.
     pub way_in: Vec<ActionId>,
+    /// What restores the control plane and the system's objects: all other work on machines waits for it.
+    pub restores: Vec<ActionId>,
     /// Groups whose files and scripts the plan already lists for a new machine.
     pub described: BTreeSet<String>,
     pub plan: Plan,
@@ -108,6 +110,7 @@ impl<'a> Builder<'a> {
             revoked: vec![],
             members: vec![],
             way_in: vec![],
+            restores: vec![],
             capacity: vec![],
             described: BTreeSet::new(),
             borrowed: BTreeMap::new(),
@@ -139,11 +142,11 @@ impl<'a> Builder<'a> {
     /// Adds an action; of `after`, what is not in the plan is already so and is left out.
     pub fn add(&mut self, mut action: Action) {
         if action.verb == Verb::Node {
-            action.after.extend(self.way_in.iter().cloned());
+            action.after.extend(self.way_in.iter().chain(&self.restores).cloned());
         }
         // Settings may name a new file, and a long script holds the machine's lock.
         if let Work::Node { slot, .. } = &action.work {
-            action.after.push(super::nodes::task_id(NodeTask::Customize, slot));
+            action.after.extend([NodeTask::Customize, NodeTask::RestoreFiles].map(|task| super::nodes::task_id(task, slot)));
         }
         action.after.retain(|id| *id != action.id);
         action.after = self.planned(action.after);

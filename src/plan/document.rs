@@ -232,8 +232,10 @@ impl Basis {
 fn actions_moved(was: &Plan, is: &Plan) -> Vec<String> {
     // These only inform. The counts of a group change whenever an autoscaler acts.
     let fields = |plan: &Plan| {
-        let text =
-            serde_json::to_string(&Plan { warnings: vec![], checks: vec![], groups: vec![], behind: vec![], ..plan.clone() });
+        let mut plan = Plan { warnings: vec![], checks: vec![], groups: vec![], behind: vec![], ..plan.clone() };
+        // Only a plan that reaches the machines sees the edits on them.
+        plan.drift.retain(|drift| drift.action.is_some() || !matches!(drift.resource, crate::desired::ResourceId::Instance(_)));
+        let text = serde_json::to_string(&plan);
         text.and_then(|text| serde_json::from_str::<BTreeMap<String, Value>>(&unmarked(&text))).unwrap_or_default()
     };
     let (old, new) = (fields(was), fields(is));

@@ -45,6 +45,7 @@ pub fn plan_with(input: Input<'_>, slots: &BTreeSet<Slot>) -> Plan {
     builder.plan.errors.clone_from(&lost.errors);
     builder.plan.warnings.clone_from(&lost.warnings);
     immutable::refuse_changes(&mut builder);
+    nodes::restoration::restore(&mut builder);
     match input.cluster.platform {
         Platform::Ec2(_) => on_ec2(&mut builder, &lost),
         Platform::Hosts => on_hosts(&mut builder),
@@ -54,6 +55,7 @@ pub fn plan_with(input: Input<'_>, slots: &BTreeSet<Slot>) -> Plan {
     addons::apply_all(&mut builder);
     failed_launches::refuse(&mut builder);
     super::nodes::etcd_recovery::warn_if_unfinished(&mut builder);
+    nodes::restoration::report_edits(&mut builder);
     request::add_findings(&mut builder);
     super::checks::add_results(&mut builder);
     builder.plan
@@ -131,6 +133,7 @@ fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     deletion::surplus(builder);
     builder.plan.actions.extend(super::aws::etcd_volumes::delete_unused(builder.input.recorded, builder.input.observed));
     retag::existing(builder);
+    scaling::members::retag(builder);
     builder.strangers();
     builder.revoke_first();
 }

@@ -70,6 +70,10 @@ pub struct Findings {
     pub bootstrap_data: Option<String>,
     /// The Nodes of the cluster, if a control-plane node has listed them.
     pub node_labels: Option<crate::cluster::NodeLabels>,
+    /// What differs inside the machines and the cluster.
+    pub installed: crate::observed::Installed,
+    /// Machines of Auto Scaling groups that lack a tag by which they are found, with their instance groups.
+    pub untagged_members: Vec<(String, crate::observed::Instance)>,
     /// The refusal to terminate machines that have the data of local PVs.
     pub lost_volumes: Option<Diagnostic>,
     /// The id of the newest snapshot. It is only looked up if etcd may be lost.

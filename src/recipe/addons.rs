@@ -9,8 +9,10 @@ use super::template::render;
 use super::{Bundle, Fleet, helm};
 use crate::cluster::{ChartSource, Cluster, Cni, Manifest, Packages};
 use crate::desired::addons::{BUILT_IN, Wanted, wanted};
+use crate::task::OwnedPart;
 
-pub(crate) fn steps(fleet: &Fleet, all: bool) -> Result<Vec<Step>, String> {
+/// The add-ons of `parts` are applied although they have not changed.
+pub(crate) fn steps(fleet: &Fleet, all: bool, parts: &[OwnedPart]) -> Result<Vec<Step>, String> {
     let (cluster, addons) = (&fleet.cluster, wanted(&fleet.cluster, &fleet.uid));
     let limit = (12 * MINUTE).saturating_mul(u32::try_from(addons.len() + 1).unwrap_or(u32::MAX));
     let in_use: Vec<_> = BUILT_IN.iter().filter_map(|addon| Some((addon.name, addon.users.as_ref()?))).collect();
@@ -21,6 +23,7 @@ pub(crate) fn steps(fleet: &Fleet, all: bool) -> Result<Vec<Step>, String> {
             addons.iter().map(|addon| described(fleet, addon, secrets).unwrap_or_else(|why| unusable(addon, why))).collect();
         let values = json!({
             "addons": addons, "all": all, "in_use": in_use,
+            "restored": Vec::from_iter(parts.iter().map(|part| &part.owner)), "edited": super::installed::list_edited(parts.iter()),
             // Without a pod network no pod starts until some add-on, or somebody, brings one.
             "waits": cluster.network.cni != Cni::None,
             "helm": helm::program(cluster, &helm_archives(cluster)),
@@ -189,7 +192,7 @@ mod tests {
             ready_control_planes: vec![],
             etcd_machines: vec![],
         };
-        let Work::Unit(script) = steps(&fleet, false).unwrap().remove(0).work else { panic!("no unit") };
+        let Work::Unit(script) = steps(&fleet, false, &[]).unwrap().remove(0).work else { panic!("no unit") };
         assert_eq!(script.matches("NOT_SET_ANYWHERE is not set").count(), 1);
         assert!(std::process::Command::new("sh").args(["-nc", &script]).status().unwrap().success());
     }

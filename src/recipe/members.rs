@@ -7,6 +7,7 @@ use super::kubeadm::{Place, document, etcd_urls, machine_file};
 use super::steps::{List, MINUTE, WATCH, Work, add_restart_values, body};
 use super::timers::maintain;
 use crate::cluster::components::lay_over;
+use crate::cluster::{Cluster, InstanceGroup};
 
 /// A script that may render, try and set back static pods.
 pub(super) fn with_manifests(place: Place<'_>, name: &str, values: Value) -> Result<String, String> {
@@ -48,18 +49,22 @@ pub(super) fn ready(list: &mut List, place: Place<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// The spec's fields, under those that keep it to itself.
 fn kubelet(list: &mut List, place: Place<'_>) -> Result<(), String> {
-    let mut fields = place.cluster.components.kubelet.clone();
-    lay_over(&mut fields, &place.group.settings.kubelet);
+    let values = json!({"config": render_kubelet_config(place.cluster, place.group)?});
+    list.add("etcd-kubelet", 3 * MINUTE, Work::Now(body("etcd-kubelet", add_restart_values(place.cluster, values)?)?));
+    Ok(())
+}
+
+/// The spec's fields, under those that keep the kubelet to itself.
+pub(super) fn render_kubelet_config(cluster: &Cluster, group: &InstanceGroup) -> Result<String, String> {
+    let mut fields = cluster.components.kubelet.clone();
+    lay_over(&mut fields, &group.settings.kubelet);
     let own = json!({
         "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration", "cgroupDriver": "systemd",
-        "containerRuntimeEndpoint": super::runtime::socket(place.group), "staticPodPath": "/etc/kubernetes/manifests", "healthzPort": 10248,
+        "containerRuntimeEndpoint": super::runtime::socket(group), "staticPodPath": "/etc/kubernetes/manifests", "healthzPort": 10248,
         "enableServer": false, "readOnlyPort": 0, "serverTLSBootstrap": false, "rotateCertificates": false,
         "authentication": {"anonymous": {"enabled": false}, "webhook": {"enabled": false}}, "authorization": {"mode": "AlwaysAllow"},
     });
     fields.extend(own.as_object().cloned().unwrap_or_default());
-    let values = json!({"config": document("kubeadm/fields.yaml.j2", &fields)?});
-    list.add("etcd-kubelet", 3 * MINUTE, Work::Now(body("etcd-kubelet", add_restart_values(place.cluster, values)?)?));
-    Ok(())
+    document("kubeadm/fields.yaml.j2", &fields)
 }

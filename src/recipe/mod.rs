@@ -25,6 +25,7 @@ pub(crate) mod events_etcd;
 mod gpu;
 mod helm;
 pub(crate) mod hosts;
+pub mod installed;
 pub(crate) mod ipv6;
 pub mod kubeadm;
 mod logins;
@@ -110,6 +111,8 @@ pub struct Machine {
     pub trial: Option<crate::cluster::trial::Trial>,
     /// Whether EC2 listed it as a Spot Instance. `None`: it is taken to be as its group says.
     pub spot: Option<bool>,
+    /// What its task is to restore.
+    pub parts: Vec<crate::task::OwnedPart>,
 }
 
 /// All that a task may use beside its machine.

@@ -105,6 +105,8 @@ pub(crate) fn steps(task: NodeTask, place: Place<'_>, pki: &Pki, bundle: Option<
         NodeTask::SignKubelet => configure(&mut list, Place { cluster: &cluster.without_verified_kubelets(), ..place })?,
         NodeTask::Label => list.add("labels", MINUTE, Work::Elsewhere(labels(place, &place.machine.marks)?)),
         NodeTask::Register => register(&mut list, place)?,
+        NodeTask::RestoreFiles => super::installed::restore_files(&mut list, place)?,
+        NodeTask::RestoreObjects => super::installed::restore_objects(&mut list, place)?,
         NodeTask::Forget => drain::forget(&mut list, place)?,
         NodeTask::Cordon => drain::mark(&mut list, place, "cordon")?,
         NodeTask::Uncordon => drain::mark(&mut list, place, "uncordon")?,

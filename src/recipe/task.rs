@@ -37,7 +37,7 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
         registries::write(&mut list, "mirrors", cluster, Some(group.settings.runtime))?;
     }
     match task {
-        NodeTask::Addons | NodeTask::AllAddons => return addons::steps(fleet, task == NodeTask::AllAddons),
+        NodeTask::Addons | NodeTask::AllAddons => return addons::steps(fleet, task == NodeTask::AllAddons, &place.machine.parts),
         NodeTask::BootstrapData => return super::scaling::steps(fleet),
         NodeTask::InitEtcd | NodeTask::JoinEtcd => members::join(&mut list, fleet, place, task == NodeTask::InitEtcd)?,
         _ => list.0.extend(steps(task, place, &fleet.pki, bundle)?),

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::{Migration, Node, NodePhase, State};
-use crate::cluster::{Marks, Peers, Role, SshKey, VirtualIp};
+use crate::cluster::{Cluster, InstanceGroup, Marks, Peers, Role, SshKey, VirtualIp};
 use crate::desired::AppliedDigest;
 use crate::desired::ResourceId;
-use crate::desired::settings::Told;
+use crate::desired::settings::{Told, told};
 use crate::task::{NodeTask, upkeep};
 
 /// What a machine and its cluster have once a task has brought it.
@@ -144,6 +144,7 @@ fn list_writes(task: NodeTask) -> Bookkeeping {
         Task::Cordon | Task::Evict | Task::DeletePods | Task::Drain | Task::Reset => (&[], &[]),
         // The cluster itself tells whether these are done.
         Task::Register | Task::MoveLeader | Task::RemoveMember | Task::Fetch => (&[], &[]),
+        Task::RestoreFiles | Task::RestoreObjects => (&[], &[]),
         Task::PatchEtcd => (&[Before::ControlPlaneUpgrade], &[After::Upgraded]),
         Task::Patch | Task::Preinstall | Task::Renew | Task::Identify => (&[], &[]),
         // Their operations keep records of their own.
@@ -159,7 +160,9 @@ pub fn judge_failure(task: NodeTask, role: Option<Role>, is_down: bool) -> OnFai
         // Whoever only changes a tag need not reach a machine for it.
         (NodeTask::Maintain, ..) => OnFailure::Postpone,
         // A worker that is down holds no control-plane node up.
-        (NodeTask::Point | NodeTask::Divert | NodeTask::Register, Some(Role::Node), true) => OnFailure::Postpone,
+        (NodeTask::Point | NodeTask::Divert | NodeTask::Register | NodeTask::RestoreFiles, Some(Role::Node), true) => {
+            OnFailure::Postpone
+        }
         // A machine that is down must not keep costing money.
         (NodeTask::BeforeLeave, _, true) => OnFailure::Skip,
         _ => OnFailure::Stop,
@@ -175,6 +178,15 @@ impl State {
             node.phase = NodePhase::Leaving;
         }
         node.cordoned |= task.cordons();
+    }
+
+    /// What a machine of this group has as its record of settings if it runs with those of `cluster`.
+    /// One without a record, as after `recover`, has what the applied spec says.
+    pub fn expect_settings(&self, cluster: &Cluster, group: &InstanceGroup) -> Vec<Option<Told>> {
+        let wanted = told(cluster, group);
+        let applied = self.applied_model.as_ref().unwrap_or(&self.model);
+        let is_applied = applied.group(&group.name).is_some_and(|own| told(applied, own) == wanted);
+        [Some(wanted)].into_iter().chain(is_applied.then_some(None)).collect()
     }
 
     /// The writes that the task needs first, in their order.

@@ -21,7 +21,7 @@ pub fn action(id: &str, after: &[&str], work: Work, resource: ResourceId) -> Act
 }
 
 pub fn task(task: NodeTask, slot: &str, after: &[&str]) -> Action {
-    let work = Work::Node { task, slot: slot.into(), instance: None };
+    let work = Work::Node { task, slot: slot.into(), instance: None, parts: vec![] };
     action(&format!("{} {slot}", task.as_str()), after, work, ResourceId::Instance(slot.into()))
 }
 

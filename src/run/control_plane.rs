@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::apply::NodeInputs;
+use crate::bootstrap::Connection;
 use crate::cluster::Role;
 use crate::desired::Slot;
 use crate::desired::machines::node_name;
@@ -16,6 +17,15 @@ use crate::run::{Env, OperationError};
 use crate::secret::Secret;
 use crate::suggestion::Suggest;
 
+/// Without `observed`, it reaches the machines at their recorded addresses.
+pub(crate) async fn connect(env: &Env, state: &State, observed: Option<&Observed>) -> Result<Connection, String> {
+    let store = env.store(&state.cluster).map_err(|error| error.to_string())?;
+    let pki = stored_pki(&store).await.map_err(|error| error.to_string())?.ok_or("the state has no keys")?;
+    let inputs = NodeInputs { cluster: state.with_leaving(&state.model), pki, in_place: true };
+    let cloud = env.cloud_of(state).await.map_err(|error| error.to_string())?;
+    Ok(env.reach(cloud, state, &inputs, observed.map_or(&[], |seen| &seen.instances)))
+}
+
 /// The first answer of a control-plane node that runs.
 pub(crate) async fn ask(
     env: &Env,
@@ -24,17 +34,23 @@ pub(crate) async fn ask(
     query: Query,
     seconds: u64,
 ) -> Result<String, String> {
-    let store = env.store(&state.cluster).map_err(|error| error.to_string())?;
-    let pki = stored_pki(&store).await.map_err(|error| error.to_string())?.ok_or("the state has no keys")?;
-    let inputs = NodeInputs { cluster: state.with_leaving(&state.model), pki, in_place: true };
-    let (cloud, instances) =
-        (env.cloud_of(state).await.map_err(|error| error.to_string())?, observed.map(|seen| &seen.instances));
-    let live = env.reach(cloud, state, &inputs, instances.map_or(&[], Vec::as_slice));
+    ask_through(env, &connect(env, state, observed).await?, observed, query, seconds).await
+}
+
+/// The same over a connection that exists.
+pub(crate) async fn ask_through(
+    env: &Env,
+    live: &Connection,
+    observed: Option<&Observed>,
+    query: Query,
+    seconds: u64,
+) -> Result<String, String> {
+    let instances = observed.map(|seen| &seen.instances);
     let planes = live.fleet.ready_control_planes.iter().filter_map(|slot| live.fleet.machines.get(slot));
     let running =
         planes.filter(|machine| instances.is_none_or(|all| all.iter().any(|one| one.id == machine.instance && one.runs())));
     let slots = Vec::from_iter(running.map(|machine| &machine.slot));
-    let patience = Duration::from_secs(seconds * u64::from(state.model.timeout_factor));
+    let patience = Duration::from_secs(seconds * u64::from(live.fleet.cluster.timeout_factor));
     tokio::select! {
         biased;
         answer = live.ask_fastest(query, &slots) => answer.ok_or("no control-plane node runs")?.map_err(|error| error.cause),

@@ -62,6 +62,30 @@ pub(super) const LABEL: Description = Description {
     phase_after: Some(NodePhase::Joined),
 };
 
+pub(super) const RESTORE_FILES: Description = Description {
+    name: "restore-files",
+    words: Tense { now: "restoring files of", done: "restored files of", passive: "given its files back" },
+    left: "what it has overwritten is in /var/lib/kubewright/overwritten on the machine",
+    timeline: TimelinePhase::Settings,
+    runs: Runs::Alone,
+    journal: Journal::Ignored,
+    secrets: &[],
+    effects: &[],
+    phase_after: None,
+};
+
+pub(super) const RESTORE_OBJECTS: Description = Description {
+    name: "restore-objects",
+    words: Tense { now: "restoring objects from", done: "restored objects from", passive: "used to restore objects" },
+    left: "what it has overwritten is in /var/lib/kubewright/overwritten on the machine",
+    timeline: TimelinePhase::Settings,
+    runs: Runs::Alone,
+    journal: Journal::Ignored,
+    secrets: &[],
+    effects: &[],
+    phase_after: None,
+};
+
 pub(super) const MAINTAIN: Description = Description {
     name: "maintain",
     words: Tense { now: "maintaining", done: "maintained", passive: "maintained" },

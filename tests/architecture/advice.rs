@@ -47,7 +47,7 @@ const ASKS: [&str; 17] = [
 ];
 
 /// Pipelines that lose the exit code of such a program, and why an empty output does no harm there.
-const HARMLESS: [(&str, &str, &str); 23] = [
+const HARMLESS: [(&str, &str, &str); 24] = [
     ("dump.sh.j2", "timeout 10", "the error is part of the archive"),
     ("ctr.sh.j2", "sandboxes ls", "the tasks are listed again, and that listing must succeed"),
     ("addons.sh.j2", "create configmap", "the apply fails without input"),
@@ -67,6 +67,7 @@ const HARMLESS: [(&str, &str, &str); 23] = [
     ("leaving.sh.j2", "stuck=", "it only explains a failure"),
     ("look.sh.j2", "df -P", "an empty fact reads as unknown"),
     ("restart.sh.j2", "crictl ps", "the component is restarted, or waited for"),
+    ("restore-files.sh.j2", "crictl ps", "the component returns after its back-off"),
     ("probes.sh.j2", "phase=Pending", "it only explains a failure"),
     ("vitals.sh.j2", "here ", "an empty line reads as unknown"),
     ("vitals.sh.j2", "kube ", "nothing is reported of what is not listed"),

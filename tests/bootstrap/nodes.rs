@@ -345,7 +345,7 @@ async fn no_script_that_may_change_a_machine_is_sent_without_permission_and_it_i
             true => {
                 assert!(changing > NodeTask::ALL.len() && asked.load(Ordering::Relaxed) >= changing, "{changing}: {commands}")
             }
-            // The spec has no scripts, and the cluster no trial. This machine is unfit for two tasks, its pod network for one, it has no etcd to join or point at, and snapshots and restores are made of works.
+            // The spec has no scripts, and the cluster no trial and no broken object. This machine is unfit for two tasks, its pod network for one, it has no etcd to join or point at, and snapshots and restores are made of works.
             false => {
                 assert_eq!(changing, 0, "{commands}");
                 let rest: Vec<&str> =
@@ -357,6 +357,7 @@ async fn no_script_that_may_change_a_machine_is_sent_without_permission_and_it_i
                         "before-leave",
                         "restore-etcd",
                         "join-etcd",
+                        "restore-objects",
                         "network",
                         "point",
                         "snapshot",

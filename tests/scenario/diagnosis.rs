@@ -115,3 +115,55 @@ async fn repair_leaves_a_machine_whose_certificate_has_expired() {
         assert_eq!(changes(&world.cloud.log()), before);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn repair_takes_no_silent_witness_for_one_that_reaches_the_api_and_asks_a_worker_whose_runtime_hangs() {
+    let world = World::of(LARGE).await;
+    world.nodes.inner.set_kubelet_faults([(world.instance(WORKERS[0]), KubeletFault::CutOff)].into());
+    world.nodes.inner.answer(Query::Look, WORKERS[0], Err("timed out"));
+    // Their Nodes stay Ready, while SSH does not reach them.
+    let nodes = Vec::from_iter(world.state().nodes.into_iter().map(|(slot, node)| {
+        let ready = if slot == WORKERS[0] { "Unknown" } else { "True" };
+        if slot.starts_with("nodes") && slot != WORKERS[0] {
+            world.nodes.inner.silence(&node.instance);
+        }
+        json!({"metadata": {"name": node.instance}, "status": {"conditions": [{"type": "Ready", "status": ready}]}})
+    }));
+    world.nodes.inner.answer(Query::Nodes, PLANES[0], Ok(&json!({"items": nodes}).to_string()));
+    let _ = world.enter("repair --after 0s --yes").await.expect(5).says(&["whether the Ready workers do could not be checked"]);
+}
+
+/// The recorded Events of a worker whose runtime was stopped three times, at the times of this world.
+fn show_flapping(world: &World, edit: impl Fn(String) -> String) {
+    let recorded = include_str!("../recorded/flapping.txt");
+    let node = recorded.lines().find_map(|line| line.strip_prefix("NodeNotReady ")?.split(' ').next()).unwrap();
+    let events = recorded.replace(node, &world.instance(WORKERS[0])).replace("2027-", "2025-");
+    PLANES.iter().for_each(|plane| world.nodes.inner.answer(Query::Flapping, plane, Ok(&edit(events.clone()))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_flaps_fails_the_validation_until_it_is_calm_or_its_kubelet_restarts() {
+    let world = World::of(SMALL).await;
+    show_flapping(&world, |events| events);
+    let _ = world.enter("validate").await.expect(1).says(&[WORKERS[0], "flaps: it has been NotReady 3 times"]);
+    show_flapping(&world, |events| events.replace("now 2025", "now 2026"));
+    let _ = world.enter("validate").await.expect(0);
+    let (node, later) = (world.instance(WORKERS[0]), "2025-12-01T00:00:00Z");
+    show_flapping(&world, |events| format!("{events}Starting {node} 1 {later} {later} {later}\n"));
+    let _ = world.enter("validate").await.expect(0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn repair_does_not_wait_anew_for_each_outage_of_a_node_that_flaps() {
+    let world = World::of(LARGE).await;
+    let now = kubewright::clock::Clock::now(world.clock.as_ref()).to_string();
+    let nodes = Vec::from_iter(world.state().nodes.into_iter().map(|(slot, node)| {
+        let ready =
+            json!({"type": "Ready", "status": if slot == WORKERS[0] { "False" } else { "True" }, "lastTransitionTime": now});
+        json!({"metadata": {"name": node.instance}, "status": {"conditions": [ready]}})
+    }));
+    world.nodes.inner.answer(Query::Nodes, PLANES[0], Ok(&json!({"items": nodes}).to_string()));
+    let _ = world.enter("repair --yes").await.silent_about("Rebooted");
+    show_flapping(&world, |events| events);
+    let _ = world.enter("repair --yes").await.says(&["Rebooted", "3 such outages"]);
+}

@@ -41,6 +41,7 @@ mod hosts;
 mod import_kubeadm;
 mod ingress;
 mod inside;
+mod installed;
 mod ipv6_vpc;
 mod joins;
 mod kinds;

@@ -188,8 +188,8 @@ async fn calls_and_state_do_not_grow_with_the_machines() {
         println!("{} machines: (calls, bytes of state) {:?}, {:?}", 50 * count, seen.last().unwrap(), begun.elapsed());
     }
     let calls = Vec::from_iter(world.cloud.log().into_iter().map(|call| call.action));
-    // Lengths of times in the state differ.
-    assert!(seen[0].0 == seen[1].0 && seen[0].0 <= 26 && seen[1].1 < seen[0].1 + 50, "{seen:?} {calls:?}");
+    // Only in the small cluster does one call check the tags of the machines. Lengths of times in the state differ.
+    assert!(seen[0].0 <= 27 && seen[1].0 <= 26 && seen[1].1 < seen[0].1 + 50, "{seen:?} {calls:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -140,7 +140,7 @@ async fn every_task_has_its_words_its_properties_and_its_writes() {
             let model =
                 first.actions.iter().find(|action| matches!(action.work, Work::Node { task, .. } if task == joins)).unwrap();
             let Work::Node { slot, .. } = model.work.clone() else { panic!("no task") };
-            Action { work: Work::Node { task, slot, instance: None }, after: Default::default(), ..model.clone() }
+            Action { work: Work::Node { task, slot, instance: None, parts: vec![] }, after: Default::default(), ..model.clone() }
         };
         let (action, stored) = (action_on(NodeTask::Init), serde_json::to_string(&task).unwrap());
         let words = tense(&action);

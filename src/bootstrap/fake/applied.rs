@@ -45,6 +45,10 @@ impl Journals {
             asked.instance == machine.instance && asked.succeeded == Some(true) && (asked.task.joins() || asked.task.points())
         });
         let peers = pointed.iter().flat_map(|asked| asked.peers.addresses()).map(|address| format!("peer {address}\n"));
-        done.chain(peers).chain(self.addons.iter().map(|(name, digest)| format!("addon {name} {digest}\n"))).collect()
+        let joined = pointed.map(|_| "joined\n".to_owned());
+        done.chain(joined)
+            .chain(peers)
+            .chain(self.addons.iter().map(|(name, digest)| format!("addon {name} {digest}\n")))
+            .collect()
     }
 }

@@ -10,6 +10,8 @@ use crate::bootstrap::ssh::{Call, Stdin};
 use crate::clean;
 use crate::cluster::Role;
 use crate::inspect::{DUMP_MARK, cause};
+use crate::recipe::installed;
+use crate::recipe::kubeadm::Place;
 use crate::recipe::steps::environment;
 use crate::recipe::template::render;
 
@@ -76,6 +78,10 @@ impl SshNodes {
 
 /// `admin.conf` names the endpoint that the control plane maps to itself, so each one answers for its own API server.
 fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, String> {
+    let place = || {
+        let group = fleet.group_of(machine).ok_or("the spec lacks its instance group");
+        group.map(|group| Place { cluster: &fleet.cluster, group, machine })
+    };
     let fixed = match query {
         Query::Readyz => "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=10s get --raw=/readyz",
         Query::Nodes => "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=30s get nodes -o json",
@@ -129,17 +135,13 @@ fn question(query: Query, machine: &Machine, fleet: &Fleet) -> Result<String, St
         Query::Keys => return render("queries/read-keys.sh.j2", serde_json::json!({})),
         Query::KubeadmKeys(path) => return render("queries/read-keys.sh.j2", serde_json::json!({"encryption": path})),
         Query::Admitted => return render("queries/admitted.sh.j2", serde_json::json!({})),
-        Query::Differences => {
-            let group = fleet.group_of(machine).ok_or("the spec lacks its instance group")?;
-            return crate::recipe::adoption::compare(crate::recipe::kubeadm::Place { cluster: &fleet.cluster, group, machine });
-        }
-        Query::Applied => {
-            let group = fleet.group_of(machine).ok_or("the spec lacks its instance group")?;
-            return crate::recipe::query_applied(
-                fleet,
-                crate::recipe::kubeadm::Place { cluster: &fleet.cluster, group, machine },
-            );
-        }
+        Query::Differences => return crate::recipe::adoption::compare(place()?),
+        Query::Applied => return crate::recipe::query_applied(fleet, place()?),
+        Query::Touched => return installed::query_touched(place()?),
+        Query::ComparedFiles => return installed::query_files(place()?),
+        Query::OwnedObjects => return installed::query_objects(&fleet.cluster),
+        Query::Symptoms(namespaces) => return installed::query_symptoms(place()?, &namespaces),
+        Query::Flapping => return render("queries/flapping.sh.j2", serde_json::json!({})),
         Query::Dump => return render("queries/dump.sh.j2", serde_json::json!({"mark": DUMP_MARK})),
         Query::Vitals => return render("queries/vitals.sh.j2", serde_json::json!({})),
         Query::Certificates => return render("queries/all-certificates.sh.j2", serde_json::json!({})),

@@ -29,10 +29,14 @@ pub struct MachineHealth {
 pub enum Cause {
     /// The kubelet's client certificate.
     ExpiredCertificate,
+    /// One of its files that kubewright has installed was deleted or edited, or the manifest of an API server.
+    AlteredFile,
     /// It does not reach the API.
     CutOff,
-    /// It does not reach the API, and neither do the workers that are still Ready.
+    /// It does not reach the API, and neither do those of the Ready workers that answer.
     NoWorkerReachesApi,
+    /// It does not reach the API, and no Ready worker could be asked whether it does.
+    CutOffWithoutWitness,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -36,12 +36,19 @@ impl Judge<'_> {
                 "its kubelet's certificate has expired, and a renewal keeps its pods",
                 Suggest::CertsRenew.of(&self.state.cluster).yes(),
             ),
+            _ if machine.cause == Some(Cause::AlteredFile) => leave(
+                "a file that kubewright has installed was deleted or edited, and its restore keeps the pods",
+                Suggest::Update.of(&self.state.cluster).yes(),
+            ),
             _ if machine.role.has_static_pods() && !has_peer => leave("no other machine of its role works", by_hand()),
             (Fault::Unhealthy { .. }, _) if self.fails_with_many(machine) => {
                 leave("most workers are unhealthy, so the cause is probably not in them", self.suggest_validate())
             }
             _ if machine.cause == Some(Cause::NoWorkerReachesApi) => {
                 leave("the Ready workers cannot connect to the API either, so the cause is not in it", self.suggest_validate())
+            }
+            _ if machine.cause == Some(Cause::CutOffWithoutWitness) => {
+                leave("it does not reach the API, and whether the Ready workers do could not be checked", self.suggest_validate())
             }
             _ if machine.cause == Some(Cause::CutOff) && !has_peer => {
                 leave("it does not reach the API, and no other worker could start its pods", self.suggest_validate())

@@ -68,7 +68,10 @@ pub(crate) fn plan_of(rollout: &Rollout, state: &State, observed: &Observed, ste
 }
 
 pub(crate) fn task_on(task: NodeTask, slot: &str, instance: Option<String>, after: Vec<ActionId>) -> Action {
-    Action { work: Does::Node { task, slot: slot.to_owned(), instance }, ..crate::plan::node_action(task, slot, after) }
+    Action {
+        work: Does::Node { task, slot: slot.to_owned(), instance, parts: vec![] },
+        ..crate::plan::node_action(task, slot, after)
+    }
 }
 
 /// A machine of etcd is retired, and then an update's plan for etcd follows: either command finishes it.

@@ -11,7 +11,7 @@ use crate::diagnostic::Diagnostic;
 use crate::inspect::{Query, certificates};
 use crate::suggestion::Suggest;
 
-use super::Examination;
+use super::evidence::Evidence;
 
 /// Nobody waits long for what is only told.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -55,29 +55,41 @@ pub async fn ends(live: &Connection, clock: &dyn Clock) -> Result<Vec<Certificat
 /// Control planes renew theirs when a third of a year is left. What comes this close to its end is renewed by nobody.
 const LATE: i64 = 30 * 86_400;
 
-impl Examination<'_> {
+impl Evidence<'_> {
+    pub(super) fn find_expiring(&self) -> Vec<Diagnostic> {
+        let rotate = Suggest::RotateCa.of(&self.state.cluster);
+        let cas = self.describe_cas(i64::MIN..LATE).into_iter().map(|what| Diagnostic::new(what).next(rotate.clone()));
+        self.find_expiring_certificates().into_iter().chain(cas).collect()
+    }
+
     /// Nobody renews a CA. One that expires within half a year is a warning, and within a month a problem.
-    pub(super) fn cas(&self, problems: &mut Vec<Diagnostic>, warnings: &mut Vec<String>) {
-        let (pki, now) = (&self.live.fleet.pki, self.env.clock.now());
-        let rotate = Suggest::RotateCa.of(&self.state.cluster).to_string();
-        let ends = pki.signers.cas().into_iter().filter_map(|(name, cert, _)| Some((crate::pki::expiry(cert).ok()?, name)));
-        for (until, name) in ends {
-            let (left, day) = (until.duration_since(now).as_secs(), until.strftime("%F"));
-            let what = format!("the CA `{name}` {} on {day}", if left > 0 { "expires" } else { "has expired" });
-            if left < LATE {
-                problems.push(Diagnostic::new(what).next(&rotate));
-            } else if left < 6 * LATE {
-                warnings.push(format!("{what}; replace it before then:  {rotate}"));
-            }
-        }
-        if pki.ca_phase().is_some() {
-            warnings.push(format!("a rotation of the CAs is not finished, so the old ones are still trusted:  {rotate}"));
-        }
+    pub(super) fn warn_of_cas(&self) -> Vec<String> {
+        let rotate = Suggest::RotateCa.of(&self.state.cluster);
+        let expiring =
+            self.describe_cas(LATE..6 * LATE).into_iter().map(|what| format!("{what}; replace it before then:  {rotate}"));
+        let unfinished = self
+            .fleet
+            .pki
+            .ca_phase()
+            .map(|_| format!("a rotation of the CAs is not finished, so the old ones are still trusted:  {rotate}"));
+        expiring.chain(unfinished).collect()
+    }
+
+    /// Those that have so many seconds left.
+    fn describe_cas(&self, seconds: std::ops::Range<i64>) -> Vec<String> {
+        let describe = |(name, cert, _): (&str, &String, _)| {
+            let until = crate::pki::expiry(cert).ok()?;
+            let (left, day) = (until.duration_since(self.now).as_secs(), until.strftime("%F"));
+            seconds
+                .contains(&left)
+                .then(|| format!("the CA `{name}` {} on {day}", if left > 0 { "expires" } else { "has expired" }))
+        };
+        self.fleet.pki.signers.cas().into_iter().filter_map(describe).collect()
     }
 
     /// Certificates that have ended, or will soon. Whatever else does not work then may be because of it.
-    pub(super) fn ended(&self, ends: &[CertificateEnd]) -> Vec<Diagnostic> {
-        let now = self.env.clock.now();
+    fn find_expiring_certificates(&self) -> Vec<Diagnostic> {
+        let (ends, now) = (&self.certificates, self.now);
         let told = ends.iter().filter(|end| end.until.duration_since(now).as_secs() < LATE);
         let told = told.map(|CertificateEnd { slot, certificate, until }| {
             let day = until.strftime("%F");

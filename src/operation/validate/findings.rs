@@ -7,6 +7,7 @@ use crate::cluster::Cni;
 use crate::diagnostic::Diagnostic;
 use crate::inspect::etcdctl::format_command;
 use crate::inspect::{AddOn, CLOCK_LIMIT, Leader, SeenNode, SeenPod, Vitals};
+use crate::suggestion::Suggest;
 
 /// Namespaces of what kubewright installs: kubeadm's pods, and those of pod networks.
 const SYSTEM: [&str; 2] = ["kube-system", "kube-flannel"];
@@ -18,6 +19,7 @@ const PODS_TOLD: usize = 5;
 
 /// What a validation rests on.
 pub struct Seen<'a> {
+    pub cluster: &'a str,
     pub rows: &'a [NodeRow],
     pub pods: &'a [SeenPod],
     pub vitals: &'a Vitals,
@@ -26,6 +28,8 @@ pub struct Seen<'a> {
     /// The control plane that was asked.
     pub asked: &'a str,
     pub has_etcd_apart: bool,
+    /// Workloads that were deleted or edited by hand. Whether the cluster needs their pods is judged already.
+    pub altered: &'a [&'a str],
 }
 
 /// Namespace and DaemonSet of a pod network.
@@ -186,9 +190,10 @@ impl Seen<'_> {
         let Some(addons) = &self.vitals.addons else { return (problems, told) };
         let proxy = self.has_kube_proxy.then_some(("kube-system", "kube-proxy"));
         let required = network(self.cni).into_iter().chain(proxy).chain([("kube-system", "coredns")]);
-        for (namespace, name) in required {
+        for (namespace, name) in required.filter(|(_, name)| !self.altered.contains(name)) {
             if !addons.iter().any(|addon| (addon.namespace.as_str(), addon.name.as_str()) == (namespace, name)) {
-                problems.push((name, self.missing(namespace, name)));
+                let problem = Diagnostic::new(format!("{name} is missing in the namespace {namespace}"));
+                problems.push((name, problem.next(Suggest::Update.of(self.cluster).yes())));
             }
         }
         for addon in addons.iter().filter(|addon| SYSTEM.contains(&addon.namespace.as_str())) {
@@ -196,7 +201,7 @@ impl Seen<'_> {
             let excused = own.iter().filter(|pod| self.is_down(&pod.node)).count() as u64;
             told.extend(own.iter().map(|pod| pod.name.as_str()));
             let (kind, name) = (addon.kind.to_lowercase(), addon.name.as_str());
-            if addon.wanted == 0 && addon.name == "coredns" {
+            if addon.wanted == 0 && addon.name == "coredns" && !self.altered.contains(&name) {
                 problems.push((
                     name,
                     Diagnostic::new("coredns has no replicas, so cluster DNS does not work")
@@ -217,20 +222,6 @@ impl Seen<'_> {
             }
         }
         (problems, told)
-    }
-
-    fn missing(&self, namespace: &str, name: &str) -> Diagnostic {
-        let problem = Diagnostic::new(format!("{name} is missing in the namespace {namespace}"));
-        let first = self.rows.iter().find(|row| row.role.serves_api());
-        let by = match name {
-            "kube-proxy" | "coredns" => format!("kubeadm init phase addon {name} --config /etc/kubernetes/kubewright/init.yaml"),
-            "cilium" => return problem,
-            _ => "kubectl --kubeconfig /etc/kubernetes/admin.conf apply --server-side -k /etc/kubernetes/kubewright/cni".into(),
-        };
-        match first {
-            Some(row) => problem.next(row.on(&by)),
-            None => problem,
-        }
     }
 
     fn dns(&self) -> Option<Diagnostic> {

@@ -1,17 +1,26 @@
 //! Whether names and addresses lead to the API, and the API servers to etcd.
 
-use super::Examination;
-use crate::cluster::{Platform, Role};
+use super::evidence::Evidence;
+use crate::cluster::{Cluster, Platform, Role};
 use crate::desired::ResourceId;
 use crate::diagnostic::Diagnostic;
-use crate::inspect::{Etcd, Query};
 use crate::suggestion::Suggest;
 
-impl Examination<'_> {
-    pub(super) async fn ways(&self, answering: &[String]) -> Vec<Diagnostic> {
+pub(super) fn locate_endpoint(cluster: &Cluster) -> Option<String> {
+    cluster.api.endpoint.as_ref().map(|endpoint| format!("https://{}:{}", endpoint.address, endpoint.port))
+}
+
+impl Evidence<'_> {
+    /// The control-plane nodes that answer, and those that could not be asked and may serve.
+    pub(super) fn list_serving(&self) -> Vec<String> {
+        self.apis.answering.iter().chain(self.apis.unasked.keys().filter(|slot| self.runs(slot))).cloned().collect()
+    }
+
+    pub(super) fn find_lost_ways(&self) -> Vec<Diagnostic> {
+        let answering = &self.list_serving();
         let model = &self.state.model;
         let mut problems = match model.platform {
-            Platform::Hosts => Vec::from_iter(self.endpoint(answering).await),
+            Platform::Hosts => Vec::from_iter(self.diagnose_endpoint()),
             Platform::Ec2(_) if !model.has_zone() => self.balancer(answering),
             Platform::Ec2(_) => {
                 let names = crate::desired::dns::names(model);
@@ -21,7 +30,7 @@ impl Examination<'_> {
                 self.zone().into_iter().chain(records).chain(self.balancer(answering)).collect()
             }
         };
-        for machine in self.live.fleet.machines.values() {
+        for machine in self.fleet.machines.values() {
             // A recovered state does not know the peers of a machine that did not answer.
             let known = self.state.nodes.get(&machine.slot).filter(|node| !node.adopted || node.peers != Default::default());
             if known.is_some_and(|node| node.phase.serves() && node.peers != machine.peers) {
@@ -32,39 +41,25 @@ impl Examination<'_> {
         problems
     }
 
-    /// Asked of a worker where one answers: a control plane may have the address itself.
-    async fn endpoint(&self, answering: &[String]) -> Option<Diagnostic> {
-        let endpoint = self.state.model.api.endpoint.as_ref()?;
-        let url = format!("https://{}:{}", endpoint.address, endpoint.port);
-        for slot in self.state.served(&self.state.model, Role::Node).map(|(slot, ..)| slot).take(3).chain(answering) {
-            let error = self.live.ask(Query::Endpoint(url.clone()), slot).await.err()?;
-            if error.exit.is_some() {
-                let what = format!("api.endpoint {url} does not reach the API from {slot}: {}", error.cause);
-                let next = if ["resolve host", "no such host", "lookup "].iter().any(|sign| error.cause.contains(sign)) {
-                    format!("add {} to your DNS, or to /etc/hosts of every host", endpoint.address)
-                } else {
-                    "let it pass TCP to port 6443 of the control-plane nodes, without terminating TLS".into()
-                };
-                return Some(Diagnostic::new(what).next(next));
-            }
-        }
-        None
+    fn diagnose_endpoint(&self) -> Option<Diagnostic> {
+        let (model, (slot, cause)) = (&self.state.model, self.endpoint_error.as_ref()?);
+        let what = format!("api.endpoint {} does not reach the API from {slot}: {cause}", locate_endpoint(model)?);
+        let next = if ["resolve host", "no such host", "lookup "].iter().any(|sign| cause.contains(sign)) {
+            format!("add {} to your DNS, or to /etc/hosts of every host", model.api.endpoint.as_ref()?.address)
+        } else {
+            "let it pass TCP to port 6443 of the control-plane nodes, without terminating TLS".into()
+        };
+        Some(Diagnostic::new(what).next(next))
     }
 
-    /// etcd's own machines, as the first that answers sees them.
-    pub(super) async fn members(&self) -> Vec<Diagnostic> {
-        let mut members = None;
-        for slot in &self.live.fleet.etcd_machines {
-            if members.is_none() {
-                members = self.live.query(Query::Etcd, slot).await.ok().and_then(|text| Etcd::parse(&text).members);
-            }
-        }
+    /// Of an etcd that has machines of its own.
+    pub(super) fn find_ill_members(&self) -> Vec<Diagnostic> {
+        let members = &self.members;
         let machines: Vec<_> = self
-            .live
             .fleet
             .machines
             .values()
-            .filter(|one| self.live.fleet.group_of(one).is_some_and(|group| group.role == Role::Etcd))
+            .filter(|one| self.fleet.group_of(one).is_some_and(|group| group.role == Role::Etcd))
             .collect();
         let ill = machines.iter().filter_map(|machine| {
             let is = match members.as_ref().map(|members| members.iter().find(|member| member.name == machine.node)) {
@@ -128,7 +123,7 @@ impl Examination<'_> {
         let records = self.observed.records.iter().filter(|record| record.name == name && record.kind == "A");
         let mut published: Vec<String> = records.flat_map(|record| record.values.clone()).collect();
         published.sort();
-        let machines = answering.iter().filter_map(|slot| self.live.fleet.machines.get(slot));
+        let machines = answering.iter().filter_map(|slot| self.fleet.machines.get(slot));
         let mut serving: Vec<String> = machines
             .filter_map(|one| if is_public { one.public_address.clone() } else { Some(one.private_address.clone()) })
             .collect();
@@ -136,7 +131,7 @@ impl Examination<'_> {
         let words = |list: &[String]| if list.is_empty() { "nothing".to_owned() } else { list.join(", ") };
         let what = format!("{name} resolves to {}, the API answers at {}", words(&published), words(&serving));
         // An update publishes those that run, whether they answer or not.
-        let next = (answering.len() == self.live.fleet.ready_control_planes.len())
+        let next = (answering.len() == self.fleet.ready_control_planes.len())
             .then(|| Suggest::Update.of(&self.state.cluster).yes().to_string());
         (published != serving).then_some(Diagnostic::new(what).maybe_next(next))
     }

@@ -1,30 +1,37 @@
 //! Nodes that are Ready, and start no pods.
 
-use super::{Examination, Validation};
+use super::NodeRow;
+use super::evidence::Evidence;
 use crate::diagnostic::Diagnostic;
-use crate::inspect::{Culprit, Query, SeenPod, find_sandbox_failures};
+use crate::inspect::{Culprit, SandboxFailure, find_sandbox_failures};
 use crate::shell::word;
 
-impl Examination<'_> {
-    /// Events are listed only if a pod waits, because a large cluster has many. `first_node` is the index of the first problem of Nodes and pods.
-    pub(super) async fn check_sandboxes(&self, validation: &mut Validation, slot: &str, pods: &[SeenPod], first_node: usize) {
-        if !pods.iter().any(SeenPod::is_being_created) {
-            return;
-        }
-        let events = validation.read_answer(self.live.query(Query::Sandboxes, slot).await, "the start of pods");
-        for failure in find_sandbox_failures(&events, pods) {
-            let works = |row: &&super::NodeRow| row.node() == failure.node && row.ready && row.cause.is_none();
-            let Some(row) = validation.nodes.iter().find(works) else { continue };
-            let next = format!("kubectl -n {} describe pod {}", word(&failure.namespace), word(&failure.pod));
+impl Evidence<'_> {
+    pub(super) fn find_sandbox_failures(&self, culprit: Culprit) -> Vec<Diagnostic> {
+        let diagnose = |(row, failure): (&NodeRow, SandboxFailure)| {
             let what = format!("node {} ({}) is Ready, but starts no pods: {}", row.slot, row.instance, failure.why);
-            match failure.culprit {
-                Culprit::Node => validation.problems.insert(first_node, Diagnostic::new(what).next(next)),
-                Culprit::PodNetwork => validation.problems.push(Diagnostic::new(what).next(next)),
-                Culprit::Unknown => validation.warnings.push(format!(
-                    "the pod {}/{} gets no sandbox on {}: {}; see `{next}`",
-                    failure.namespace, failure.pod, row.slot, failure.why
-                )),
-            }
-        }
+            Diagnostic::new(what).next(suggest_describe(&failure))
+        };
+        self.list_sandbox_failures(culprit).map(diagnose).collect()
     }
+
+    /// Those that may be the pod's own fault.
+    pub(super) fn warn_of_sandboxes(&self) -> Vec<String> {
+        let warn = |(row, failure): (&NodeRow, SandboxFailure)| {
+            let SandboxFailure { namespace, pod, why, .. } = &failure;
+            format!("the pod {namespace}/{pod} gets no sandbox on {}: {why}; see `{}`", row.slot, suggest_describe(&failure))
+        };
+        self.list_sandbox_failures(Culprit::Unknown).map(warn).collect()
+    }
+
+    fn list_sandbox_failures(&self, culprit: Culprit) -> impl Iterator<Item = (&NodeRow, SandboxFailure)> {
+        let failures = find_sandbox_failures(&self.cluster.sandboxes, &self.cluster.pods).into_iter();
+        failures.filter(move |failure| failure.culprit == culprit).filter_map(|failure| {
+            Some((self.rows.iter().find(|row| row.node() == failure.node && row.ready && row.cause.is_none())?, failure))
+        })
+    }
+}
+
+fn suggest_describe(failure: &SandboxFailure) -> String {
+    format!("kubectl -n {} describe pod {}", word(&failure.namespace), word(&failure.pod))
 }

@@ -17,6 +17,7 @@ fn row(slot: &str, instance: &str, role: &str) -> NodeRow {
         message: String::new(),
         pressure: vec![],
         cause: None,
+        cure: None,
         look: None,
         ssh: "ssh admin@198.51.100.7".into(),
     }
@@ -89,6 +90,8 @@ impl Case {
 
     fn find_problems(&self, has_kube_proxy: bool) -> Vec<Diagnostic> {
         Seen {
+            cluster: "dev",
+            altered: &[],
             has_etcd_apart: Default::default(),
             rows: &self.rows,
             pods: &self.pods,
@@ -159,12 +162,12 @@ fn each_fault_is_told_once_with_its_next_command() {
         (
             |case| case.vitals.addons.as_mut().unwrap().retain(|one| one.name != "kube-proxy"),
             "kube-proxy is missing",
-            "addon kube-proxy",
+            "update dev --yes",
         ),
         (
             |case| case.vitals.addons.as_mut().unwrap().retain(|one| one.name != "kube-flannel-ds"),
             "kube-flannel-ds is missing",
-            "-k /etc/kubernetes/kubewright/cni",
+            "update dev --yes",
         ),
         (
             |case| (case.addon("coredns").wanted, case.addon("coredns").ready) = (0, 0),
@@ -263,4 +266,18 @@ fn a_lease_is_odd_when_it_is_late_or_dated_into_the_future() {
         assert_eq!(odd_lease(&vitals, "i-1").is_some(), odd, "{age}");
     }
     assert_eq!(odd_lease(&vitals, "i-7"), None);
+}
+
+#[test]
+fn the_manual_lists_the_rules_in_their_order() {
+    let (_, section) = include_str!("../../../docs/troubleshooting.md").split_once("## The order of `validate`").unwrap();
+    let items = section
+        .split("\n## ")
+        .next()
+        .unwrap()
+        .lines()
+        .filter_map(|line| line.split_once(". "))
+        .filter(|(number, _)| number.parse::<u8>().is_ok());
+    let listed = Vec::from_iter(items.map(|(_, words)| words.trim_end_matches('.').to_lowercase()));
+    assert_eq!(listed, super::rules::RULES.map(|(words, _)| words.to_lowercase()));
 }

@@ -86,8 +86,7 @@ pub fn existing(builder: &mut Builder<'_>) {
             && !limits_characters(resource)
             && !matches!(resource, ResourceId::ScalingGroup(_))
         {
-            let command = suggest_tagging(&builder.plan.region, id, &missing);
-            warnings.push(format!("{resource} ({id}) has lost the tag by which exported IAM policies allow changes; if they deny this plan, an administrator runs:  {command}"));
+            warnings.push(warn_of_lost_tag(&builder.plan.region, resource, id, &missing));
         }
         let reason = if all_by_hand { BY_HAND } else { "tags differ" };
         let mut action = update(ActionKind::Tag, resource.clone(), calls, reason.into());
@@ -102,9 +101,17 @@ pub fn existing(builder: &mut Builder<'_>) {
     unreached(builder);
 }
 
+pub(super) fn warn_of_lost_tag(region: &str, resource: &ResourceId, id: &str, missing: &Tags) -> String {
+    format!(
+        "{resource} ({id}) has lost the tag by which exported IAM policies allow changes; if they deny this plan, an administrator runs:  {}",
+        suggest_tagging(region, id, missing)
+    )
+}
+
 /// The command that gives EC2 resources those of the tags by which they are found.
 pub fn suggest_tagging(region: &str, ids: &str, all: &Tags) -> String {
-    let keys = [tags::CLUSTER, tags::CLUSTER_UID, tags::ATTEMPT, tags::RESOURCE, tags::GROUP, "kubewright.io/role"];
+    let keys =
+        [tags::CLUSTER, tags::CLUSTER_UID, tags::SCALED_IN, tags::ATTEMPT, tags::RESOURCE, tags::GROUP, "kubewright.io/role"];
     // kubewright's own values need no quotes, and others are left out.
     let is_plain = |value: &&String| value.chars().all(|c| c.is_ascii_alphanumeric() || ".-/".contains(c));
     let pairs = keys.into_iter().filter_map(|key| Some(format!("Key={key},Value={}", all.get(key).filter(is_plain)?)));

@@ -25,7 +25,8 @@ pub fn follow(builder: &mut Builder<'_>) {
     let is_new = builder.has(&task_id(NodeTask::Init, &plane.name));
     let have = if is_new { BTreeMap::new() } else { state.addons.clone() };
     let details = describe_changes(builder, &have);
-    if details.is_empty() {
+    let broken = if is_new { vec![] } else { super::restoration::list_broken_addons(builder) };
+    if details.is_empty() && broken.is_empty() {
         return;
     }
     let is_applied = || wanted(cluster, builder.input.uid).iter().any(|addon| !is_current(&have, addon));
@@ -38,8 +39,11 @@ pub fn follow(builder: &mut Builder<'_>) {
             || action.changes().any(|change| matches!(change, Change::Iam { .. } | Change::AssociateProfile { .. }))
     };
     let after = builder.plan.actions.iter().filter(is_before).map(|action| action.id.clone()).collect();
-    let reasons = Vec::from_iter((!is_new).then(|| "the add-ons of the spec differ from those of the cluster".to_owned()));
-    builder.add(Action { details, reasons, ..task(NodeTask::Addons, &plane.name, after) });
+    let differ = !is_new && !details.is_empty();
+    let reasons = Vec::from_iter(differ.then(|| "the add-ons of the spec differ from those of the cluster".to_owned()));
+    let action = Action { details, reasons, ..task(NodeTask::Addons, &plane.name, after) };
+    let action = super::restoration::with_parts(builder, action, &broken);
+    builder.add(action);
 }
 
 /// Machines that have joined get what the bundle has gained since.

@@ -267,7 +267,8 @@ pub fn remove_workers(builder: &mut Builder<'_>, lost: &Lost<'_>) {
         }
         let mut forget = nodes::task(NodeTask::Forget, slot, vec![end_id(&resource, &node.instance)]);
         forget.reasons = vec![format!("Node {} has no machine any more", node.instance)];
-        forget.work = Work::Node { task: NodeTask::Forget, slot: slot.clone(), instance: Some(node.instance.clone()) };
+        forget.work =
+            Work::Node { task: NodeTask::Forget, slot: slot.clone(), instance: Some(node.instance.clone()), parts: vec![] };
         builder.add(forget);
     }
 }

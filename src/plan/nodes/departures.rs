@@ -232,7 +232,7 @@ pub(crate) fn dead_control_planes(builder: &mut Builder<'_>) {
             let terminate = Call::Change(Change::TerminateInstance { instance: Ref::Known(instance.clone()) });
             builder.then(&mut last, Action { reasons: vec![why], ..dead::end(&resource, &instance, vec![terminate]) });
         }
-        let work = Work::Node { task: NodeTask::Forget, slot: slot.clone(), instance: Some(instance) };
+        let work = Work::Node { task: NodeTask::Forget, slot: slot.clone(), instance: Some(instance), parts: vec![] };
         builder.then(&mut last, Action { work, ..task(NodeTask::Forget, &slot, vec![]) });
     }
     builder.members = last;

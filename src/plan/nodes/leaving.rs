@@ -46,7 +46,7 @@ impl Builder<'_> {
             self.then(last, retiring);
         }
         for kind in [NodeTask::Snapshot, NodeTask::RemoveMember] {
-            let work = Work::Node { task: kind, slot: slot.to_owned(), instance: instance.clone() };
+            let work = Work::Node { task: kind, slot: slot.to_owned(), instance: instance.clone(), parts: vec![] };
             self.then(last, Action { work, ..task(kind, slot, vec![]) });
         }
     }

@@ -15,6 +15,7 @@ pub mod migration;
 pub(crate) mod peers;
 pub mod pod_network;
 pub(crate) mod registration;
+pub(crate) mod restoration;
 pub(crate) mod settings;
 pub(crate) mod virtual_ip;
 pub(crate) mod zoneless;
@@ -43,7 +44,7 @@ pub fn task(task: NodeTask, slot: &str, after: Vec<ActionId>) -> Action {
         details: vec![],
         after,
         disruptive: None,
-        work: Work::Node { task, slot: slot.to_owned(), instance: None },
+        work: Work::Node { task, slot: slot.to_owned(), instance: None, parts: vec![] },
     }
 }
 

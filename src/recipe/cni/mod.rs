@@ -79,6 +79,15 @@ pub(super) fn describe_step(
     Ok(Some((command, list_values(cluster, source, FOLDER, secrets)?)))
 }
 
+/// The values of the step's template for a machine that has the bundle's copy already, and has checked it then.
+pub(super) fn describe_reinstall(cluster: &Cluster) -> Result<Value, String> {
+    let (release, path) =
+        cluster.network_release().zip(bundled_file(cluster.network.cni)).ok_or("the spec has no pod network")?;
+    let source =
+        if cluster.has_apt() { Source::Download { release: &release, helm: &[] } } else { Source::Bundle { path, sum: "" } };
+    list_values(cluster, source, FOLDER, Secrets::Redacted)
+}
+
 /// Why the cluster's bundle cannot install the release that the spec names.
 pub(crate) fn find_unbundled_release(cluster: &Cluster) -> Option<String> {
     let Packages::Bundle(directory) = &cluster.packages else { return None };

@@ -70,6 +70,8 @@ pub(super) async fn gather(
         bootstrap_data: bootstrap_revision(cluster),
         checks: vec![],
         node_labels: None,
+        installed: Default::default(),
+        untagged_members: vec![],
         lost_volumes: None,
         newest_snapshot: None,
         snapshot_verdict: None,

@@ -11,8 +11,8 @@ use crate::cloud::Calls;
 use crate::cluster::{Cluster, Platform};
 use crate::diagnostic::Diagnostic;
 use crate::digest::sha256;
-use crate::observe::api;
 use crate::observe::hosts::{HostReport, gather_facts};
+use crate::observe::{api, scaling};
 use crate::observed::{Account, Observed};
 use crate::operation::state::history;
 use crate::operation::update::request::{Premise, UpdateRequest, refuse_overtaken};
@@ -35,8 +35,8 @@ use crate::suggestion::Suggest;
 use account::{Read, read};
 pub(in crate::operation) use checks::check_packages;
 
-const WITHOUT_KEYS: &str = "these credentials may not read the cluster's keys, so no machine was asked; labels of Nodes, local PVs, \
-                            PodDisruptionBudgets, removed APIs and Helm charts are not checked";
+const WITHOUT_KEYS: &str = "these credentials may not read the cluster's keys, so no machine was asked; files, add-ons, labels of Nodes, \
+                            local PVs, PodDisruptionBudgets, removed APIs and Helm charts are not checked";
 
 /// A plan with all that it was made from.
 pub struct Prepared {
@@ -196,13 +196,13 @@ pub(crate) async fn make_plan(
     }
     let pinned = state.images.clone();
     let mut state = images::base(request.images, cluster, state);
-    let mut early_labels = None;
+    let mut early = None;
     let Read { mut observed, catalogue, errors, warnings, newer } = match cluster.platform {
         // Somebody waits for a dry run, so SSH and AWS are asked at the same time.
         Platform::Ec2(_) if purpose == Purpose::DryRun => {
-            let asking = async { Ok(Box::pin(api::list_node_labels(env, &state, None)).await) };
-            let (account, labels) = futures::try_join!(read(env, opened, request, &state, purpose), asking)?;
-            early_labels = api::runs_as_recorded(&state, &account.observed).then_some(labels);
+            let asking = async { Ok(Box::pin(api::look_inside(env, &state, None)).await) };
+            let (account, inside) = futures::try_join!(read(env, opened, request, &state, purpose), asking)?;
+            early = api::runs_as_recorded(&state, &account.observed).then_some(inside);
             account
         }
         Platform::Ec2(_) => read(env, opened, request, &state, purpose).await?,
@@ -243,10 +243,12 @@ pub(crate) async fn make_plan(
         Box::pin(crate::operation::etcd::recovery::add_findings(env, request, &state, &observed, &mut findings)).await?;
     }
     if purpose != Purpose::Roll {
-        findings.node_labels = match early_labels {
-            Some(labels) => labels,
-            None => Box::pin(api::list_node_labels(env, &state, Some(&observed))).await,
+        let inside = match early {
+            Some(inside) => inside,
+            None => Box::pin(api::look_inside(env, &state, Some(&observed))).await,
         };
+        (findings.node_labels, findings.installed) = (inside.node_labels, inside.installed);
+        findings.untagged_members = scaling::find_untagged(cloud.as_ref(), &state, &observed.scaling_groups).await?;
     }
 
     let spec = request.spec.as_ref();

@@ -4,6 +4,7 @@
 
 pub mod baking;
 pub mod leaving;
+pub mod members;
 pub(crate) mod profiles;
 mod refusals;
 mod renewal;

@@ -40,10 +40,7 @@ pub(super) fn ensure(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &
     let (resource, own_group) = (template.id(), ResourceId::SecurityGroup(Role::Node));
     let have = builder.found.id(&resource);
     let image = builder.plan.images.get(&images::key(launch))?.clone();
-    let mut of_machines = builder.live_tags.get(group.name.as_str()).cloned().unwrap_or_default();
-    of_machines.remove(tags::CLUSTER_UID);
-    of_machines.insert(tags::SCALED_IN.into(), builder.input.uid.into());
-    of_machines.insert("Name".into(), crate::desired::scaling::name(&cluster.name, &group.name));
+    let of_machines = super::members::list_tags(builder, &group.name);
     let data = TemplateRequest {
         image: image.id.clone(),
         machine_type: launch.machine_type.clone(),
