@@ -155,6 +155,10 @@ impl OperationError {
             Self::Store(error) => error.rows(),
             Self::Outdated { location, why, .. } => vec![("where", location.clone()), ("why", why.clone())],
             Self::UnknownCluster { name, known, .. } if known.contains(name) => vec![],
+            Self::UnknownCluster { name, known, .. } if known.is_empty() => {
+                let recover = Suggest::Recover.of(name).option("-f", "FILE");
+                vec![("hint", ELSEWHERE.into()), ("hint", format!("if it runs and its state is lost:  {recover}"))]
+            }
             Self::NoClusters { .. } | Self::UnknownCluster { .. } => vec![("hint", ELSEWHERE.into())],
             Self::NoPlan { why, .. } => vec![("why", why.to_string())],
             Self::SnapshotRefused { why, .. } | Self::UnreadKeys { why, .. } => vec![("why", why.clone())],

@@ -65,7 +65,8 @@ pub(super) async fn from_tags(
     if has_planes {
         state.trust = keys.as_ref().and_then(|keys| keys.pki.trust());
     }
-    let unknown = state.nodes.keys().filter(|_| is_unknown).cloned().collect();
+    let unknown = state.nodes.iter().filter(|(_, node)| is_unknown && node.phase != NodePhase::Joined);
+    let unknown = unknown.map(|(slot, _)| slot.clone()).collect();
     let own_vpc = state.resources.get(&ResourceId::Vpc).filter(|_| state.model.network.existing.is_none());
     let cidr = observed.vpcs.iter().find(|vpc| own_vpc.is_some_and(|own| own.id == vpc.id)).map(|vpc| vpc.cidr);
     Ok(Findings { evidence: Evidence::of_account(&observed, state), keys, running, unknown, left_out, cidr })
@@ -100,7 +101,7 @@ fn record_phases(state: &mut State, running: &Running) {
         if running.members.contains(node_name(&node.instance)) {
             node.phase = NodePhase::Joined;
         }
-        if running.find_node(&node.instance).is_some_and(|seen| seen.ready) {
+        if running.find_node(&node.instance).is_some_and(|seen| seen.ready) || running.joined.contains(slot) {
             let group =
                 Slot::read(slot, &state.region).and_then(|slot| applied.group(&slot.group).or(state.model.group(&slot.group)));
             (node.phase, node.marks) = (NodePhase::Joined, group.map(|group| group.marks()));

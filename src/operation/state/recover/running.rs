@@ -27,6 +27,8 @@ pub(super) struct Running {
     pub nodes: Option<Vec<SeenNode>>,
     /// The names of those members of a separate etcd that have a vote.
     pub members: BTreeSet<String>,
+    /// If no API server answers, the slots of the machines whose journals say that they have joined.
+    pub joined: BTreeSet<String>,
     /// The newest version of a control-plane node.
     pub version: Option<KubernetesVersion>,
     /// Its kubelets sign their own serving certificates, which no spec tells.
@@ -55,6 +57,11 @@ impl Running {
             running.is_self_signed = ask(Query::News, machine).await.is_some_and(|said| News::parse(&said).self_signed);
             running.nodes = Some(seen);
             break;
+        }
+        if running.nodes.is_none() {
+            let slots = of_role(Role::ControlPlane).chain(of_role(Role::Node)).map(|machine| machine.slot.clone());
+            let answers = live.ask_many(Query::Applied, slots.collect(), AT_ONCE).await.into_iter();
+            running.joined.extend(answers.filter_map(|(slot, said)| Applied::parse(&said.ok()?).has_joined.then_some(slot)));
         }
         running
     }
