@@ -8,6 +8,7 @@ mod admission;
 mod balancer;
 mod broken;
 mod bundle;
+mod by_hand;
 mod ca;
 mod certificates;
 mod cilium;
@@ -167,6 +168,9 @@ const REAL: &[(&str, Test)] = &[
     ("an_upgrade_by_a_minor_goes_on_where_it_was_killed_while_the_api_answers", upgrade::upgrades),
     ("an_upgrade_replaces_the_workers_once_no_client_uses_what_goes_while_the_api_answers", upgrade_replace::replaces),
     ("what_is_wrong_is_named_and_fixed_by_the_next_run", broken::faults),
+    ("each_owned_file_is_deleted_and_damaged_and_healed_by_the_advice", by_hand::files),
+    ("each_owned_object_is_deleted_and_damaged_and_healed_by_the_advice", by_hand::objects),
+    ("edits_that_leave_their_components_healthy_are_healed_by_the_advice", by_hand::healthy_failures),
     ("cilium_carries_packets_enforces_policies_and_goes_with_the_reset", cilium::on_hosts),
     ("dual_stack_hosts_with_flannel_are_rolled_and_reset", dual_stack::with_flannel),
     ("dual_stack_hosts_with_cilium_are_rolled_and_reset", dual_stack::with_cilium),
