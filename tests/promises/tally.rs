@@ -73,7 +73,7 @@ pub fn of_kill(at: At) -> String {
 }
 
 /// Places that no command of these lives reaches, and why.
-const UNREACHED: [(&str, &str); 21] = [
+const UNREACHED: [(&str, &str); 23] = [
     ("ec2:ModifyVolume", "any error only postpones it, and it records nothing: tests/scenario/recovery.rs"),
     ("node:restore-etcd", "it is made of works on etcd, which the life `lost-etcd-volume` reaches"),
     ("node:adopt", "killed at every task and every write: tests/scenario/adoption.rs"),
@@ -81,6 +81,8 @@ const UNREACHED: [(&str, &str); 21] = [
     ("node:unmanage", "the same"),
     ("node:sign-kubelet", "the same"),
     ("node:register", "only where a Node was deleted by hand: tests/scenario/inside.rs"),
+    ("node:restore-files", "only after an edit by hand, which the next plan finds again: tests/scenario/installed.rs"),
+    ("node:restore-objects", "the same"),
     ("iam:ListRoles", "only without a state: P5, P6 and tests/scenario/kinds.rs"),
     ("iam:ListOpenIDConnectProviders", "the same"),
     ("store:delete-snapshot", "only where there are too many of them: tests/scenario/saved.rs"),
