@@ -101,9 +101,9 @@ impl Machine {
         self.sh(&script).trim() == "yes"
     }
 
-    /// All that a run could have done to a machine: boots, steps, logins.
-    pub fn trace(&self) -> (String, Vec<String>, Vec<String>) {
-        (self.first_process(), self.journal(), self.logins())
+    /// What a reboot or a step would change. Logins are not part of it, because every plan reads the machine's files.
+    pub fn trace(&self) -> (String, Vec<String>) {
+        (self.first_process(), self.journal())
     }
 }
 
