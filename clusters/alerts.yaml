@@ -57,6 +57,13 @@ groups:
     annotations:
       summary: "Repair has given up on a machine of {{ $labels.cluster }}."
       runbook: docs/alerts.md#kubewrightrepairgaveup
+  - alert: KubewrightRunnerDown
+    expr: kubewright_runner_up == 0
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: "The runner of {{ $labels.cluster }} is silent or failing."
+      runbook: docs/alerts.md#kubewrightrunnerdown
   - alert: KubewrightSnapshotOld
     expr: kubewright_etcd_snapshot_overdue == 1 or time() - kubewright_etcd_snapshot_timestamp_seconds > 2 * 86400
     for: 15m

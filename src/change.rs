@@ -347,7 +347,7 @@ impl Change {
                 std::iter::once(group).chain(groups.values_mut()).collect()
             }
             Self::RunInstance { request, .. } => {
-                std::iter::once(&mut request.subnet).chain(request.security_groups.iter_mut()).collect()
+                std::iter::once(&mut request.subnet).chain(&mut request.security_groups).chain(&mut request.runner_key).collect()
             }
             Self::AssociateProfile { instance, .. }
             | Self::TerminateInstance { instance }

@@ -9,6 +9,7 @@ mod own;
 mod read_back;
 mod rotation;
 mod snapshot_keys;
+pub mod ssh;
 
 pub use ca_keys::CaKeys;
 pub use keyring::{Keyring, Phase};

@@ -64,6 +64,7 @@ verbs! {
     History "history",
     LockBreak "lock break",
     LockStatus "lock status",
+    Logs "logs",
     Proxy "proxy",
     Reconcile "reconcile",
     Recover "recover",
@@ -95,7 +96,7 @@ impl Suggest {
     pub fn of(self, cluster: &str) -> Suggestion {
         let takes_option = matches!(
             self,
-            Self::Bake | Self::CreateGroup | Self::DeleteGroup | Self::DeleteInstance | Self::EditGroup | Self::Ssh
+            Self::Bake | Self::CreateGroup | Self::DeleteGroup | Self::DeleteInstance | Self::EditGroup | Self::Logs | Self::Ssh
         );
         self.about(if takes_option { format!(" --name {}", word(cluster)) } else { write_name(cluster) })
     }

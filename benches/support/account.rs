@@ -126,7 +126,7 @@ fn play(cloud: &FakeCloud, first: &Plan, made: &mut BTreeMap<ResourceId, Changed
                         Ref::Id(id) => made.get(id).and_then(|made| made.id.clone()),
                         Ref::PrivateAddress(id) => made.get(id).and_then(|made| made.private_address.clone()),
                         Ref::PublicAddress(id) => made.get(id).and_then(|made| made.public_address.clone()),
-                        Ref::BalancerName | Ref::BalancerZone | Ref::Ca | Ref::Keys | Ref::Ipv6Block(_) => None,
+                        Ref::BalancerName | Ref::BalancerZone | Ref::Ca | Ref::Keys | Ref::RunnerKey | Ref::Ipv6Block(_) => None,
                     };
                     *reference = Ref::Known(value.unwrap_or_default());
                 }

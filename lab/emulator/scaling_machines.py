@@ -16,6 +16,8 @@ GROUP_TAG = "aws:autoscaling:groupName"
 Tags = dict[str, dict[str, str]]
 # Seconds without power or network after which an instance is unhealthy. AWS takes minutes.
 IMPAIRED_AFTER = 5
+# No group launches into a subnet with this tag.
+NO_CAPACITY = "lab-no-capacity"
 # Since when each instance has had no power.
 _powerless: dict[str, float] = {}
 
@@ -108,6 +110,8 @@ class Ec2:
         """Starts an instance from a template's version. `overrides` and `own_tags` win over the template's data and tags."""
         ec2, content = self.backend, copy.deepcopy(version.data) | overrides
         self.check(content, [subnet])
+        if NO_CAPACITY in ec2.tags.get(subnet, {}):
+            raise Refused("InsufficientInstanceCapacity", "We currently do not have sufficient capacity in the Availability Zone")
         origin = {"aws:ec2launchtemplate:id": version.template.id, "aws:ec2launchtemplate:version": str(version.number)}
         tags = merged(tags_of(content), own_tags, {"instance": origin})
         interfaces = [interface | {"SubnetId": subnet} for interface in content.get("NetworkInterfaces", [])]

@@ -38,6 +38,7 @@ pub fn fleet_of(state: &State, inputs: &NodeInputs, addresses: &Addresses) -> Fl
             private_address: private.or_else(|| record.private_address.clone()).unwrap_or_default(),
             public_address: public.or_else(|| record.public_address.clone()),
             login: state.login(node, group),
+            runner_key: state.runner_key.clone(),
             is_customized: node.is_some_and(|node| node.customized.is_some()),
             virtual_ip: virtual_ip
                 .clone()

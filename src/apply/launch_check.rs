@@ -47,7 +47,7 @@ fn list_launches(plan: &Plan) -> Vec<(&Action, DryLaunch)> {
 pub(super) fn insert(plan: &Plan, has_run: bool) -> Cow<'_, [Action]> {
     use ResourceId::{Instance, InstanceProfile, KeyPair, LaunchTemplate, OidcProvider, ScalingGroup, SecurityGroup, Subnet};
     let is_billed = |action: &Action| {
-        let is_machine = matches!(action.resource, Instance(_) | ScalingGroup(_));
+        let is_machine = matches!(action.resource, Instance(_) | ScalingGroup(_) | ResourceId::Runner);
         action.verb == Verb::Create && action.resource.name_billed_kind().is_some() && !(has_run && is_machine)
     };
     let first = match list_launches(plan).first() {

@@ -383,6 +383,8 @@ pub(super) async fn resolve(shared: &Shared, reference: &Ref) -> Result<String, 
         }
         Ref::Ca => pack_cas(&shared.inputs.as_ref().ok_or_else(missing)?.pki).map_err(Failure::Defect),
         Ref::Keys => shared.inputs.as_ref().ok_or_else(missing)?.pki.key_set().map_err(Failure::Defect),
+        // A recovered state lacks it until its first update.
+        Ref::RunnerKey => Ok(shared.world.record.state().runner_key.clone().unwrap_or_default()),
         Ref::BalancerName => shared.balancer.get().map(|one| one.dns_name.clone()).ok_or_else(missing),
         Ref::BalancerZone => shared.balancer.get().map(|one| one.dns_zone.clone()).ok_or_else(missing),
     }

@@ -47,6 +47,8 @@ pub struct SshNodes {
     limits: Limits,
     passphrase: Option<Secret>,
     allowed_proxy: String,
+    /// On the runner, its key. It reaches every machine at its private address, without a bastion or a proxy command.
+    runner_key: Option<PathBuf>,
     /// Resolves hosts as `ssh` would; `None`: they are taken as the spec has them.
     openssh: Option<super::ssh::OpenSsh>,
     permission: Option<Permission>,
@@ -77,6 +79,7 @@ impl SshNodes {
             limits: Limits::default(),
             passphrase: std::env::var("KUBEWRIGHT_SSH_PASSPHRASE").ok().filter(|phrase| !phrase.is_empty()).map(Secret::new),
             allowed_proxy: std::env::var(proxy_command::ALLOW).unwrap_or_default(),
+            runner_key: std::env::var_os(crate::cluster::runner::KEY_VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from),
             permission: None,
             openssh: None,
             run,
@@ -132,12 +135,16 @@ impl SshNodes {
             if matches!(jump.known, Known::FirstUse) {
                 jump.known = Known::Keys(self.first_use(bastion, &jump, events).await?);
             }
+            if group.role == Role::Runner {
+                // It has no agent of Session Manager.
+                target.fallback.proxy.clear();
+            }
             target.through = Some(Box::new(jump));
         }
         let permits = (bastion.is_some() || !target.fallback.proxy.is_empty()).then(|| match group.role {
             Role::ControlPlane => self.permits[0].clone(),
             Role::Etcd => self.permits[2].clone(),
-            Role::Node | Role::Bastion => self.permits[1].clone(),
+            Role::Node | Role::Bastion | Role::Runner => self.permits[1].clone(),
         });
         let line = Line::new(target, self.limits, self.clock.clone(), permits).with_permission(self.permission.clone());
         let line = Arc::new(line.slower(fleet.cluster.timeout_factor));
@@ -159,7 +166,7 @@ impl SshNodes {
     ) -> Result<Target, Failure> {
         let ssh = &fleet.cluster.ssh;
         let group = fleet.group_of(machine).ok_or_else(|| Failure::plain(format!("no instance group `{}`", machine.group)))?;
-        let address = match &machine.public_address {
+        let address = match machine.public_address.as_ref().filter(|_| self.runner_key.is_none()) {
             Some(public) if group.role == Role::Bastion => self.door(public, &machine.private_address),
             Some(public) if ssh.address == SshAddress::Public && !private => public.as_str().into(),
             _ => machine.private_address.as_str().into(),
@@ -340,6 +347,10 @@ impl NodeReader for SshNodes {
     }
 
     async fn barred(&self, ssh: &Ssh) -> Option<Barred> {
+        // The spec's key and proxy command are the operator's.
+        if self.runner_key.is_some() {
+            return None;
+        }
         if let Some(Err(error)) = ssh.proxy_command.as_ref().map(|command| self.check_proxy(command)) {
             return Some(Barred { only_new: false, cause: error.to_string() });
         }

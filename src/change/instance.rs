@@ -19,6 +19,9 @@ pub struct RunInstance {
     pub key_name: String,
     /// Plain text; the call encodes it in base64. Never a secret.
     pub user_data: String,
+    /// It is apart from `user_data`, so that adding a runner marks no machine for replacement.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub runner_key: Option<Ref>,
     pub root_device: String,
     pub volume_gib: u32,
     pub volume_kind: String,
@@ -35,6 +38,16 @@ pub struct RunInstance {
     pub spot: bool,
     /// Also put on the volumes and the network interface.
     pub tags: Tags,
+}
+
+impl RunInstance {
+    /// The user data with the runner's key, without which the runner could not log in to a machine that it has launched.
+    pub fn join_user_data(&self) -> String {
+        match self.runner_key.as_ref().and_then(Ref::known).filter(|key| !key.is_empty()) {
+            Some(key) => format!("{}ssh_authorized_keys: {}\n", self.user_data, serde_json::json!([key])),
+            None => self.user_data.clone(),
+        }
+    }
 }
 
 /// A launch that EC2 only authorizes.

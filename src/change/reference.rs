@@ -25,6 +25,8 @@ pub enum Ref {
     Ca,
     /// The public key of service-account tokens, as a JWK set.
     Keys,
+    /// The runner's public SSH key, which the first update with a runner generates.
+    RunnerKey,
 }
 
 impl Ref {
@@ -44,6 +46,7 @@ impl fmt::Display for Ref {
             Self::Ipv6Block(number) => write!(f, "<IPv6 block {number}>"),
             Self::Ca => f.write_str(crate::desired::scaling::CA),
             Self::Keys => f.write_str("<public key of service accounts>"),
+            Self::RunnerKey => f.write_str("<public key of the runner>"),
             Self::BalancerName => f.write_str("<name of the load balancer>"),
             Self::BalancerZone => f.write_str("<zone of the load balancer>"),
         }

@@ -40,6 +40,9 @@ pub struct GroupRequest {
     pub template: Ref,
     pub subnets: Vec<Ref>,
     pub scaling: Scaling,
+    /// The runner neither joins nor drains, so its group has no lifecycle hooks.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_without_hooks: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -37,6 +37,10 @@ pub trait Outside: Send + Sync {
         // Only the process has a working directory. A stand-in must not write into that of its test.
         self.home().unwrap_or_default()
     }
+    /// The running program, if it is a release build for Linux. A dev build reads its templates from the source tree.
+    fn locate_program(&self) -> Option<PathBuf> {
+        std::env::current_exe().ok().filter(|_| cfg!(all(target_os = "linux", not(debug_assertions))))
+    }
     /// List prices in USD, in the order of the items.
     async fn prices(&self, _region: &str, items: &[Item]) -> Vec<Option<f64>> {
         vec![None; items.len()]

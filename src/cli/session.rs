@@ -14,6 +14,7 @@ use crate::cli::render::{diagnostic, outcome};
 use crate::cli::spec_files::{self, OwnFiles};
 use crate::cli::text::{Ink, Page, ink};
 use crate::cli::ui::Ui;
+use crate::cluster::runner;
 use crate::diagnostic::Diagnostic;
 use crate::report::exit;
 use crate::run::{CommandKind, Env, Here, LockOptions, OperationError, SpecFile, registered_files};
@@ -161,6 +162,9 @@ impl Session<'_> {
         Here {
             key: named(own.ssh_key.as_ref(), "KUBEWRIGHT_SSH_KEY"),
             bundle: named(own.bundles.first(), "KUBEWRIGHT_BUNDLE"),
+            runner_program: named(None, runner::PROGRAM_VARIABLE),
+            own_program: self.outside.locate_program(),
+            is_runner: self.outside.variable(runner::KEY_VARIABLE).is_some(),
             insists: !own.bundles.is_empty(),
             folder,
             home,

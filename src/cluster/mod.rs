@@ -40,6 +40,7 @@ pub mod releases;
 mod resources;
 mod role;
 pub mod rolling;
+pub mod runner;
 pub mod runtime;
 pub mod scaling;
 pub mod serving;
@@ -138,6 +139,9 @@ pub struct Cluster {
     pub runtime_sources: Box<RuntimeSources>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub releases: Box<releases::Releases>,
+    /// It is not among `groups`, because no command joins, drains or rolls it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub runner: Option<Box<InstanceGroup>>,
 }
 
 fn one() -> u32 {
@@ -341,6 +345,7 @@ impl Cluster {
             addons: vec![],
             iam: Default::default(),
             login: None,
+            runner: None,
         }
     }
 

@@ -112,9 +112,9 @@ impl Cluster {
         self.etcd_volume.as_deref().filter(|_| role == self.etcd_role())
     }
 
-    /// The groups whose machines EC2 launches.
+    /// The groups whose machines EC2 launches, the runner's included.
     pub fn launches(&self) -> impl Iterator<Item = (&InstanceGroup, &Launch)> {
-        self.groups.iter().filter_map(|group| Some((group, group.launch()?)))
+        self.groups.iter().chain(self.runner.as_deref()).filter_map(|group| Some((group, group.launch()?)))
     }
 
     pub fn hosts(&self) -> impl Iterator<Item = (&InstanceGroup, &Host)> {

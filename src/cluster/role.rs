@@ -12,6 +12,8 @@ pub enum Role {
     Node,
     Bastion,
     Etcd,
+    /// The machine of `repair.runner`. No instance group of a spec has this role.
+    Runner,
 }
 
 impl Role {
@@ -27,7 +29,7 @@ impl Role {
 
     /// Whether its machines run pods. Those of etcd run one static pod, and are no Nodes.
     pub fn has_kubelet(self) -> bool {
-        self != Self::Bastion
+        !matches!(self, Self::Bastion | Self::Runner)
     }
 
     /// Whether its machines run kubeadm's static pods, with certificates that they sign themselves. Which of them runs etcd, says
@@ -41,7 +43,7 @@ impl Role {
         match self {
             Self::ControlPlane | Self::Etcd => 40,
             Self::Node => 60,
-            Self::Bastion => 10,
+            Self::Bastion | Self::Runner => 10,
         }
     }
 
@@ -51,6 +53,7 @@ impl Role {
             Self::Node => "node",
             Self::Bastion => "bastion",
             Self::Etcd => "etcd",
+            Self::Runner => "runner",
         }
     }
 }

@@ -22,7 +22,7 @@ impl Cluster {
             Role::ControlPlane => (CONTROL_PLANE.0, CONTROL_PLANE.1, "control-plane node"),
             Role::Node => (1, NODE_MEMORY, "node"),
             Role::Etcd => (1, NODE_MEMORY, "member of etcd"),
-            Role::Bastion => return vec![],
+            Role::Bastion | Role::Runner => return vec![],
         };
         let checks = [
             ("NumCPU", cpus < least_cpus, format!("{cpus} CPU is too few for a {role} ({least_cpus})")),

@@ -155,7 +155,7 @@ impl From<InstanceGroup> for Group {
 }
 
 /// What a group of hosts is stored with. Nothing reads it, but released versions require the fields.
-fn placeholder(role: Role) -> Launch {
+pub(super) fn placeholder(role: Role) -> Launch {
     Launch {
         zones: vec![],
         machine_type: String::new(),

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::cluster::{Bucket, Cluster};
 use crate::desired::addons::{external_dns, load_balancer_controller};
 use crate::desired::roles::{actions, allow, document};
-use crate::desired::{scaling, tags};
+use crate::desired::{ResourceId, scaling, tags};
 
 /// IAM's quota for a managed policy, in characters without white space.
 pub const MAX_SIZE: usize = 6144;
@@ -20,6 +20,15 @@ pub fn name(cluster: &str) -> String {
 
 pub fn arn(cluster: &str, partition: &str, account: &str) -> String {
     format!("arn:{partition}:iam::{account}:policy/{}", name(cluster))
+}
+
+/// The runner needs far more than any other role, and both together would not fit into one policy.
+pub const OF_RUNNER: &str = "-runner";
+
+/// The ARN of the boundary that a role gets. A boundary of the user's own is that of all roles.
+pub fn choose(cluster: &Cluster, role: &ResourceId) -> Option<String> {
+    let ending = if role.is_of_runner() && is_named_by(cluster) { OF_RUNNER } else { "" };
+    cluster.iam.permissions_boundary.as_ref().map(|arn| format!("{arn}{ending}"))
 }
 
 /// Whether the spec names this boundary, rather than none or one of the user's own.
@@ -128,9 +137,14 @@ fn groups(cluster: &str) -> [Value; 2] {
 fn snapshots(bucket: &Bucket, cluster: &str) -> [Value; 2] {
     let arn = format!("arn:*:s3:::{}", bucket.name);
     let places = json!([arn, format!("{arn}/{}/*", bucket.snapshots(cluster))]);
-    let of_bucket = json!({"StringLike": {"kms:EncryptionContext:aws:s3:arn": places}});
     [
-        allow("Snapshots", actions("s3", "DeleteObject ListBucket PutObject"), places, None),
-        allow("EncryptSnapshots", actions("kms", "Decrypt GenerateDataKey"), json!("*"), Some(of_bucket)),
+        allow("Snapshots", actions("s3", "DeleteObject ListBucket PutObject"), places.clone(), None),
+        allow_keys_of("EncryptSnapshots", &places),
     ]
+}
+
+/// Any KMS key, for these objects of S3. Under an S3 Bucket Key, the bucket itself has to be among them.
+pub fn allow_keys_of(sid: &str, places: &Value) -> Value {
+    let of_bucket = json!({"StringLike": {"kms:EncryptionContext:aws:s3:arn": places}});
+    allow(sid, actions("kms", "Decrypt GenerateDataKey"), json!("*"), Some(of_bucket))
 }

@@ -1,7 +1,7 @@
 //! One security group per role. Nodes take everything from the cluster's machines; control planes take TCP, UDP and ICMP, but not SSH,
 //! and etcd's ports (kubernetes.io, "Ports and Protocols") from each other alone. What others may reach is in the spec.
 
-use crate::cluster::{Cluster, Cni, Ports, Role};
+use crate::cluster::{Clients, Cluster, Cni, Ports, Role};
 use crate::desired::network::{ALL_IPV4, ALL_IPV6};
 use crate::desired::{Peer, Protocol, Rule};
 
@@ -30,6 +30,7 @@ pub fn security_groups(cluster: &Cluster) -> Vec<SecurityGroup> {
         roles.push(Role::Bastion);
     }
     roles.extend(cluster.has_etcd_apart().then_some(Role::Etcd));
+    roles.extend(cluster.runner.as_ref().map(|runner| runner.role));
     roles
         .into_iter()
         .map(|role| SecurityGroup {
@@ -72,7 +73,7 @@ fn rules(cluster: &Cluster, role: Role) -> Vec<Rule> {
             tcp(2379, 2379, Peer::Group(Role::ControlPlane), "clients of etcd, control-plane".into()),
             tcp(2379, 2380, Peer::Group(Role::Etcd), "members of etcd".into()),
         ]),
-        Role::Node | Role::Bastion => {}
+        Role::Node | Role::Bastion | Role::Runner => {}
     }
     if role == Role::Etcd && cluster.components.serves_metrics {
         rules.extend(MACHINES.map(|peer| tcp(2381, 2381, Peer::Group(peer), format!("metrics of etcd, {}", peer.as_str()))));
@@ -89,11 +90,17 @@ fn rules(cluster: &Cluster, role: Role) -> Vec<Rule> {
         rules.push(Rule { protocol: Protocol::Icmp, ..from_routers });
     }
     let port = cluster.ssh.port;
-    if role.has_kubelet() && cluster.has_bastion() {
-        rules.push(tcp(port, port, Peer::Group(Role::Bastion), "SSH, bastion".into()));
+    let from_machines = |peer: Role| tcp(port, port, Peer::Group(peer), format!("SSH, {}", peer.as_str()));
+    let from_outside = |clients: &Clients| tcp(port, port, clients.into(), "SSH, ssh.access".into());
+    if role == Role::Runner {
+        rules.extend(cluster.find_runner_jump().map(from_machines));
+        rules.extend(cluster.list_runner_clients().map(from_outside));
+    } else if role.has_kubelet() && cluster.has_bastion() {
+        rules.push(from_machines(Role::Bastion));
     } else {
-        rules.extend(cluster.ssh.access.iter().map(|cidr| tcp(port, port, cidr.into(), "SSH, ssh.access".into())));
+        rules.extend(cluster.ssh.access.iter().map(from_outside));
     }
+    rules.extend((cluster.runner.is_some() && role != Role::Runner).then(|| from_machines(Role::Runner)));
     let outside = count_inbound(&rules);
     let mut between = between_machines(cluster, role, false);
     if outside + between.len() > ROOM {
@@ -131,7 +138,7 @@ fn between_machines(cluster: &Cluster, role: Role, full: bool) -> Vec<Rule> {
                 }
             }
         }
-        Role::Bastion | Role::Etcd => return vec![],
+        Role::Bastion | Role::Etcd | Role::Runner => return vec![],
     }
     let asked = cluster.network.ports.iter().flat_map(|ports| {
         let (protocol, ports) = access(*ports);
@@ -251,8 +258,8 @@ mod tests {
                     let etcd = protocol == Protocol::Tcp && [2379, 2380].contains(&port);
                     let login = protocol == Protocol::Tcp && port == ssh;
                     let open = match (group.role, peer) {
-                        (Role::Bastion, _) => false,
-                        (_, Role::Bastion) => login,
+                        (Role::Bastion | Role::Runner, _) => false,
+                        (_, Role::Bastion | Role::Runner) => login,
                         (Role::Etcd, Role::Etcd) => etcd,
                         (Role::Etcd, Role::ControlPlane) => etcd && port == 2379,
                         (Role::Etcd, _) | (_, Role::Etcd) => false,

@@ -16,6 +16,7 @@ pub fn cluster() -> Cluster {
         timeout_factor: 1,
         runtime_sources: Box::default(),
         releases: Box::default(),
+        runner: None,
         name: "demo.k8s.example.com".into(),
         kubernetes: KubernetesVersion { major: 1, minor: 34, patch: 2 },
         platform: Platform::Ec2(Aws { region: "us-east-1".into(), zones: zones.clone() }),

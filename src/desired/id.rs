@@ -63,6 +63,10 @@ pub enum ResourceId {
     ScalingGroup(String),
     /// By its [`super::scaling::Template`]. A template never changes: other settings get another one.
     LaunchTemplate(String),
+    /// The Auto Scaling group of `repair.runner`.
+    Runner,
+    /// By its [`super::runner::Template`].
+    RunnerTemplate(String),
     /// What Kubernetes made, by its name or id. It is never recorded; `delete cluster` takes it along.
     Leftover(Leftover, String),
 }
@@ -107,9 +111,22 @@ impl ResourceId {
             Self::NatGateway(_) => Some("NAT gateway"),
             Self::NatAddress(_) => Some("Elastic IP"),
             Self::LoadBalancer => Some("load balancer"),
-            Self::ScalingGroup(_) => Some("Auto Scaling group"),
+            Self::ScalingGroup(_) | Self::Runner => Some("Auto Scaling group"),
             _ => None,
         }
+    }
+
+    /// Whether only a cluster with `repair.runner` has it.
+    pub fn is_of_runner(&self) -> bool {
+        match self {
+            Self::SecurityGroup(role) | Self::IamRole(role) | Self::InstanceProfile(role) => *role == Role::Runner,
+            other => matches!(other, Self::Runner | Self::RunnerTemplate(_)),
+        }
+    }
+
+    /// Whether it is an Auto Scaling group or a launch template.
+    pub fn is_of_auto_scaling(&self) -> bool {
+        matches!(self, Self::ScalingGroup(_) | Self::LaunchTemplate(_) | Self::Runner | Self::RunnerTemplate(_))
     }
 
     /// Its kind, and which one of that kind it is; nothing where there is only one.
@@ -139,6 +156,8 @@ impl ResourceId {
             Self::OidcProvider(issuer) => ("oidc-provider", Some(issuer)),
             Self::ScalingGroup(group) => ("auto-scaling-group", Some(group)),
             Self::LaunchTemplate(name) => ("launch-template", Some(name)),
+            Self::Runner => ("runner", None),
+            Self::RunnerTemplate(name) => ("runner-template", Some(name)),
             Self::Leftover(kind, name) => (kind.as_str(), Some(name)),
         }
     }
@@ -178,6 +197,7 @@ impl FromStr for ResourceId {
             ("internet-gateway", "") => Self::InternetGateway,
             ("egress-only-gateway", "") => Self::EgressOnlyGateway,
             ("key-pair", "") => Self::KeyPair,
+            ("runner", "") => Self::Runner,
             ("records", "") => Self::Records,
             ("zone-association", "") => Self::ZoneAssociation,
             ("api-load-balancer", "") => Self::LoadBalancer,
@@ -192,6 +212,9 @@ impl FromStr for ResourceId {
             ("iam-role", "node") => Self::IamRole(Role::Node),
             ("instance-profile", "control-plane") => Self::InstanceProfile(Role::ControlPlane),
             ("instance-profile", "node") => Self::InstanceProfile(Role::Node),
+            ("security-group", "runner") => Self::SecurityGroup(Role::Runner),
+            ("iam-role", "runner") => Self::IamRole(Role::Runner),
+            ("instance-profile", "runner") => Self::InstanceProfile(Role::Runner),
             (_, "") => return Err(format!("`{text}` is not a resource")),
             ("subnet", _) => Self::Subnet(Audience::Machines, owned()),
             ("utility-subnet", _) => Self::Subnet(Audience::Utility, owned()),
@@ -204,6 +227,7 @@ impl FromStr for ResourceId {
             ("oidc-provider", _) => Self::OidcProvider(owned()),
             ("auto-scaling-group", _) => Self::ScalingGroup(owned()),
             ("launch-template", _) => Self::LaunchTemplate(owned()),
+            ("runner-template", _) => Self::RunnerTemplate(owned()),
             _ if let Some(kind) = Leftover::ALL.into_iter().find(|known| known.as_str() == kind) => Self::Leftover(kind, owned()),
             _ => return Err(format!("`{text}` is not a resource")),
         })
@@ -241,6 +265,11 @@ mod tests {
             ResourceId::PodRole("shop/uploader".into()),
             ResourceId::OidcProvider("keys.s3.us-east-1.amazonaws.com/shop".into()),
             ResourceId::LaunchTemplate("batch/1.34.3-0a1b2c3d-4e5f".into()),
+            ResourceId::Runner,
+            ResourceId::RunnerTemplate("0a1b2c3d-4e5f".into()),
+            ResourceId::SecurityGroup(Role::Runner),
+            ResourceId::IamRole(Role::Runner),
+            ResourceId::InstanceProfile(Role::Runner),
             ResourceId::Records,
             ResourceId::LoadBalancer,
             ResourceId::TargetGroup,

@@ -18,6 +18,7 @@ pub mod network;
 pub mod pod_roles;
 pub mod roles;
 pub mod rule;
+pub mod runner;
 pub mod scaling;
 pub mod settings;
 mod slot;

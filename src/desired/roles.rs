@@ -16,7 +16,7 @@ pub fn path(cluster: &Cluster) -> &str {
 /// The name of a role's inline policy.
 pub const POLICY: &str = "kubewright";
 /// Bastions never have one.
-pub const ROLES: [Role; 2] = [Role::ControlPlane, Role::Node];
+pub const ROLES: [Role; 3] = [Role::ControlPlane, Role::Node, Role::Runner];
 
 /// The beginning of the `Sid` of those statements that keep the EBS driver from the volumes of others.
 pub const DENIES_OTHER_VOLUMES: &str = "OtherVolumes";
@@ -52,7 +52,7 @@ pub fn is_for(cluster: &Cluster, group: &InstanceGroup) -> bool {
 }
 
 pub fn is_wanted(cluster: &Cluster, role: Role) -> bool {
-    cluster.groups_of(role).any(|group| is_for(cluster, group))
+    (role == Role::Runner && cluster.runner.is_some()) || cluster.groups_of(role).any(|group| is_for(cluster, group))
 }
 
 /// EC2 alone may assume it.
@@ -66,7 +66,7 @@ pub fn managed(cluster: &Cluster, role: Role, partition: &str) -> Vec<String> {
     let mut all = match role {
         Role::ControlPlane => cluster.iam.control_plane_policies.clone(),
         Role::Node => cluster.iam.node_policies.clone(),
-        Role::Bastion | Role::Etcd => vec![],
+        Role::Bastion | Role::Etcd | Role::Runner => vec![],
     };
     let of_addons = list_addon_policies(cluster, role).filter_map(|policy| policy.managed);
     all.extend(of_addons.map(|name| format!("arn:{partition}:iam::aws:policy/{name}")));
@@ -96,7 +96,7 @@ fn own_statements(cluster: &Cluster, role: Role) -> Vec<Value> {
     let of_spec = match role {
         Role::ControlPlane => &cluster.iam.control_plane_statements,
         Role::Node => &cluster.iam.node_statements,
-        Role::Bastion | Role::Etcd => return vec![],
+        Role::Bastion | Role::Etcd | Role::Runner => return vec![],
     };
     cluster
         .features

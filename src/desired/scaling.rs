@@ -183,7 +183,7 @@ pub fn statements(cluster: &Cluster, role: Role, uid: &str) -> Vec<Value> {
                 on_own("ReportsHealth", "SetInstanceHealth"),
             ]
         }
-        Role::ControlPlane | Role::Node | Role::Bastion | Role::Etcd => vec![],
+        Role::ControlPlane | Role::Node | Role::Bastion | Role::Etcd | Role::Runner => vec![],
     }
 }
 

@@ -12,7 +12,8 @@ use crate::cluster::{Platform, Role, Selector, Topology};
 use crate::desired::{ResourceId, Slot, balancer, network, roles, tags};
 use crate::observed::InstanceState;
 use crate::observed::{
-    Borrowed, Catalogue, IamRole, Instance, InstanceProfile, LoadBalancer, Observed, RouteTable, TargetGroup, Unreachable, meant,
+    Borrowed, Catalogue, IamRole, Instance, InstanceProfile, LoadBalancer, Observed, RouteTable, ScalingGroup, TargetGroup,
+    Unreachable,
 };
 use crate::plan::aws::images::CatalogueQuery;
 use crate::plan::found::{Tagged, objects};
@@ -35,20 +36,6 @@ pub async fn observe(
     }
     let vpc = recorded.and_then(|state| state.resources.get(&ResourceId::Vpc)).map(|record| Scope::Vpc(record.id.clone()));
     let zone_id = recorded.and_then(|state| state.resources.get(&ResourceId::Records)).map(|record| record.id.clone());
-    let names = async {
-        let zones = if zone.is_empty() { vec![] } else { cloud.hosted_zones(zone).await? };
-        // Where nobody knows which one is meant none is read: a policy for one of them does not show the others.
-        let id = zone_id.or_else(|| meant(&zones).map(|zone| zone.id.clone()));
-        let records = match id {
-            Some(id) => match cloud.records(&id, cluster).await {
-                // The zone itself may be gone; then so are its records.
-                Err(error) if error.class == crate::cloud::ErrorClass::NotFound => vec![],
-                answer => answer?,
-            },
-            None => vec![],
-        };
-        Ok((zones, records))
-    };
     let groups_of = vpc.as_ref().unwrap_or(scope);
     // The topology of a cluster never changes, and only a private one has NAT gateways.
     let is_public = recorded.is_some_and(|state| {
@@ -65,7 +52,7 @@ pub async fn observe(
         mut security_groups,
         key_pairs,
         instances,
-        names,
+        (hosted_zones, records),
         (roles, profiles),
         (of_pods, providers),
         (load_balancer, target_group),
@@ -81,7 +68,7 @@ pub async fn observe(
         cloud.security_groups(groups_of),
         cloud.key_pairs(scope),
         cloud.instances(scope),
-        names,
+        super::zones::list_zones_and_records(cloud, zone, zone_id, cluster),
         Box::pin(roles(cloud, cluster, recorded)),
         Box::pin(super::pod_roles::roles_and_providers(cloud, cluster, recorded)),
         Box::pin(balancer(cloud, cluster, recorded)),
@@ -101,7 +88,7 @@ pub async fn observe(
         }
         Some(_) | None => vec![],
     };
-    let (hosted_zones, records) = names;
+    let (runners, scaling_groups) = scaling_groups.into_iter().partition(ScalingGroup::is_of_runner);
     let mut observed = Observed {
         vpcs,
         subnets,
@@ -122,6 +109,7 @@ pub async fn observe(
         load_balancers: Vec::from_iter(load_balancer),
         target_groups: Vec::from_iter(target_group),
         scaling_groups,
+        runners,
         launch_templates,
         borrowed,
         hosts: BTreeMap::new(),
@@ -274,7 +262,11 @@ async fn look_closer(cloud: &dyn CloudReader, observed: &mut Observed, cluster: 
                 Kind::RouteTable => add(&mut observed.route_tables, cloud.route_tables(scope).await?, &all),
                 Kind::SecurityGroup => add(&mut observed.security_groups, cloud.security_groups(scope).await?, &all),
                 Kind::KeyPair => add(&mut observed.key_pairs, cloud.key_pairs(scope).await?, &all),
-                Kind::ScalingGroup => add(&mut observed.scaling_groups, cloud.scaling_groups(scope).await?, &all),
+                Kind::ScalingGroup => {
+                    let (runners, groups) = cloud.scaling_groups(scope).await?.into_iter().partition(ScalingGroup::is_of_runner);
+                    add(&mut observed.runners, runners, &all);
+                    add(&mut observed.scaling_groups, groups, &all);
+                }
                 Kind::LaunchTemplate => add(&mut observed.launch_templates, cloud.launch_templates(scope).await?, &all),
                 Kind::Instance => add(&mut observed.instances, cloud.instances(scope).await?, &all),
             }
@@ -311,8 +303,8 @@ fn kind(resource: &ResourceId) -> Option<Kind> {
         ResourceId::SecurityGroup(_) => Kind::SecurityGroup,
         ResourceId::KeyPair => Kind::KeyPair,
         ResourceId::Instance(_) => Kind::Instance,
-        ResourceId::ScalingGroup(_) => Kind::ScalingGroup,
-        ResourceId::LaunchTemplate(_) => Kind::LaunchTemplate,
+        ResourceId::ScalingGroup(_) | ResourceId::Runner => Kind::ScalingGroup,
+        ResourceId::LaunchTemplate(_) | ResourceId::RunnerTemplate(_) => Kind::LaunchTemplate,
         // These are read by name, whatever their tags say.
         ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) | ResourceId::Leftover(..) | ResourceId::ExternalRecords(_) => {
             return None;

@@ -13,3 +13,4 @@ mod pod_roles;
 pub(crate) mod scaling;
 pub(crate) mod unreachable;
 pub(crate) mod updates;
+mod zones;

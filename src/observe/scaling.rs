@@ -11,8 +11,7 @@ use crate::recorded::State;
 
 /// Whether a cluster wants such groups, or still has one.
 fn has_any(state: &State) -> bool {
-    let is_one = |resource: &ResourceId| matches!(resource, ResourceId::ScalingGroup(_) | ResourceId::LaunchTemplate(_));
-    state.model.scales() || state.resources.keys().any(is_one)
+    state.model.scales() || state.model.runner.is_some() || state.resources.keys().any(ResourceId::is_of_auto_scaling)
 }
 
 /// Without a state they are looked for by whoever may: who may not has made none.
@@ -29,8 +28,18 @@ pub(super) async fn groups_and_templates(
     }
 }
 
+/// The groups of workers.
 pub async fn groups(cloud: &dyn CloudReader, state: &State) -> Result<Vec<ScalingGroup>, CloudError> {
-    if has_any(state) { cloud.scaling_groups(&Scope::Uid(state.uid.clone())).await } else { Ok(vec![]) }
+    Ok(list_runners_and_groups(cloud, state).await?.1)
+}
+
+/// The runner's group, and those of workers.
+pub async fn list_runners_and_groups(
+    cloud: &dyn CloudReader,
+    state: &State,
+) -> Result<(Vec<ScalingGroup>, Vec<ScalingGroup>), CloudError> {
+    let all = if has_any(state) { cloud.scaling_groups(&Scope::Uid(state.uid.clone())).await? } else { vec![] };
+    Ok(all.into_iter().partition(ScalingGroup::is_of_runner))
 }
 
 /// The live instances that such groups have launched, but for those that kubewright has taken over.

@@ -74,6 +74,9 @@ pub struct Observed {
     pub target_groups: Vec<TargetGroup>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub scaling_groups: Vec<ScalingGroup>,
+    /// The runner's Auto Scaling group. It is apart from the others, whose machines are Nodes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub runners: Vec<ScalingGroup>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub launch_templates: Vec<LaunchTemplate>,
     /// Empty where the VPC is the cluster's own. Not stored: it is not the cluster's.

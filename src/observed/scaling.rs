@@ -71,6 +71,10 @@ impl ScalingGroup {
         self.name.split('.').next().unwrap_or_default()
     }
 
+    pub fn is_of_runner(&self) -> bool {
+        self.instance_group() == crate::desired::runner::GROUP
+    }
+
     pub fn serving(&self) -> u32 {
         u32::try_from(self.members.iter().filter(|member| member.serves()).count()).unwrap_or(u32::MAX)
     }

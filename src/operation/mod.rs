@@ -13,6 +13,7 @@ mod power;
 pub mod reconcile;
 pub mod repair;
 mod roll;
+pub mod runner;
 pub(crate) mod show;
 pub(crate) mod state;
 mod update;

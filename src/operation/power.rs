@@ -95,10 +95,13 @@ async fn check_local_volumes(env: &Env, state: &State, observed: &Observed, plan
 
 async fn observe(Opened { cloud, state, .. }: &Opened) -> Result<Observed, OperationError> {
     let (scope, cloud) = (Scope::Uid(state.uid.clone()), cloud.as_ref());
-    let (mut instances, scaled, scaling_groups) =
-        futures::try_join!(cloud.instances(&scope), scaling::instances(cloud, state), scaling::groups(cloud, state))?;
+    let (mut instances, scaled, (runners, scaling_groups)) = futures::try_join!(
+        cloud.instances(&scope),
+        scaling::instances(cloud, state),
+        scaling::list_runners_and_groups(cloud, state)
+    )?;
     instances.extend(scaled.into_iter().filter(is_of_karpenter));
-    Ok(Observed { instances, scaling_groups, ..Observed::default() })
+    Ok(Observed { instances, scaling_groups, runners, ..Observed::default() })
 }
 
 pub async fn apply_power(
@@ -152,6 +155,7 @@ fn switched(plan: &Plan, running: bool, warnings: Vec<String>) -> Switched {
     });
     let groups = plan.actions.iter().filter_map(|action| match &action.resource {
         ResourceId::ScalingGroup(name) => Some(name.clone()),
+        ResourceId::Runner => Some(crate::cluster::runner::GROUP.into()),
         _ => None,
     });
     Switched { cluster: plan.cluster.clone(), running, machines: machines.collect(), groups: groups.collect(), warnings }

@@ -319,7 +319,7 @@ impl Action {
     pub fn phase(&self) -> &'static str {
         match (&self.work, &self.resource) {
             (Work::Node { task, .. }, _) => task.describe().timeline.as_str(),
-            (Work::Calls(_), ResourceId::Instance(_)) => "instances",
+            (Work::Calls(_), ResourceId::Instance(_) | ResourceId::Runner | ResourceId::RunnerTemplate(_)) => "instances",
             (Work::Calls(_), ResourceId::ScalingGroup(_) | ResourceId::LaunchTemplate(_)) => "join nodes",
             (Work::Calls(_), ResourceId::Records | ResourceId::TargetGroup) if self.verb == Verb::Update => "control-plane node",
             (Work::Calls(_), _) => "network and firewall",

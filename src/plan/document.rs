@@ -301,6 +301,7 @@ pub fn of_objects(observed: &Observed, cluster: &str) -> BTreeMap<String, String
         load_balancers,
         target_groups,
         scaling_groups,
+        runners,
         launch_templates,
         providers,
         etcd_volumes: _,
@@ -326,7 +327,7 @@ pub fn of_objects(observed: &Observed, cluster: &str) -> BTreeMap<String, String
     each(&mut all, "instance profile", profiles);
     each(&mut all, "load balancer", load_balancers);
     each(&mut all, "target group", target_groups);
-    each(&mut all, "Auto Scaling group", scaling_groups);
+    each(&mut all, "Auto Scaling group", scaling_groups.iter().chain(runners));
     each(&mut all, "launch template", launch_templates);
     all.extend(hosted_zones.iter().map(|zone| (format!("hosted zone {}", zone.id), short(zone))));
     let names = owned_names(cluster);

@@ -91,6 +91,7 @@ pub fn objects(observed: &Observed) -> Vec<&dyn Tagged> {
         load_balancers,
         target_groups,
         scaling_groups,
+        runners,
         providers,
         launch_templates,
         etcd_volumes: _,
@@ -114,6 +115,7 @@ pub fn objects(observed: &Observed) -> Vec<&dyn Tagged> {
         .chain(each(load_balancers))
         .chain(each(target_groups))
         .chain(each(scaling_groups))
+        .chain(each(runners))
         .chain(each(launch_templates))
         .collect()
 }
@@ -206,6 +208,7 @@ pub struct Found<'a> {
     pub load_balancers: BTreeMap<ResourceId, Vec<&'a LoadBalancer>>,
     pub target_groups: BTreeMap<ResourceId, Vec<&'a TargetGroup>>,
     pub scaling_groups: BTreeMap<ResourceId, Vec<&'a ScalingGroup>>,
+    pub runners: BTreeMap<ResourceId, Vec<&'a ScalingGroup>>,
     pub launch_templates: BTreeMap<ResourceId, Vec<&'a LaunchTemplate>>,
     /// Ids of objects that have the cluster's tags and are not the cluster's.
     pub strangers: Vec<&'a str>,
@@ -242,6 +245,7 @@ impl<'a> Found<'a> {
             load_balancers: known.sort(&observed.load_balancers, &mut strangers),
             target_groups: known.sort(&observed.target_groups, &mut strangers),
             scaling_groups: known.sort(&observed.scaling_groups, &mut strangers),
+            runners: known.sort(&observed.runners, &mut strangers),
             launch_templates: known.sort(&observed.launch_templates, &mut strangers),
             strangers,
         }
@@ -270,6 +274,7 @@ impl<'a> Found<'a> {
             load_balancers,
             target_groups,
             scaling_groups,
+            runners,
             providers,
             launch_templates,
             strangers: _,
@@ -291,6 +296,7 @@ impl<'a> Found<'a> {
             rows(load_balancers),
             rows(target_groups),
             rows(scaling_groups),
+            rows(runners),
             rows(launch_templates),
         ]
         .concat()
@@ -323,7 +329,8 @@ impl<'a> Found<'a> {
             ResourceId::LoadBalancer => first(&self.load_balancers, resource),
             ResourceId::TargetGroup => first(&self.target_groups, resource),
             ResourceId::ScalingGroup(_) => first(&self.scaling_groups, resource),
-            ResourceId::LaunchTemplate(_) => first(&self.launch_templates, resource),
+            ResourceId::Runner => first(&self.runners, resource),
+            ResourceId::LaunchTemplate(_) | ResourceId::RunnerTemplate(_) => first(&self.launch_templates, resource),
             ResourceId::Leftover(..)
             | ResourceId::ExternalRecords(_)
             | ResourceId::DefaultSecurityGroup

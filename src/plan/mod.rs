@@ -22,7 +22,7 @@ pub use action_id::{ActionId, ActionKind};
 pub use aws::firewall::words as rule_words;
 pub use aws::machines::slot_of;
 pub use aws::retag::suggest_tagging;
-pub use aws::{balancer, etcd_volumes, failed_launches, images, new_subnets, scaling, zone};
+pub use aws::{balancer, etcd_volumes, failed_launches, images, new_subnets, runner, scaling, zone};
 pub use builder::Input;
 pub use deletion::blockers::{Blocker, blockers, foreign_rules};
 pub use deletion::{InUse, delete, going};

@@ -130,6 +130,7 @@ fn on_ec2(builder: &mut Builder<'_>, lost: &Lost<'_>) {
     super::aws::ipv6::alias(builder);
     dns::refresh(builder, publishing);
     scaling::leaving::remove(builder);
+    super::aws::runner::follow(builder);
     deletion::surplus(builder);
     builder.plan.actions.extend(super::aws::etcd_volumes::delete_unused(builder.input.recorded, builder.input.observed));
     retag::existing(builder);

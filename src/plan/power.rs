@@ -6,7 +6,7 @@ use crate::change::{Asg, Change, Ref};
 use crate::cluster::{Cluster, Role};
 use crate::desired::scaling::LAUNCH;
 use crate::desired::{ResourceId, Slot, tags};
-use crate::observed::{InstanceState, Observed};
+use crate::observed::{InstanceState, Observed, ScalingGroup};
 use crate::plan::action::{Action, Call, Plan, Until, Work};
 use crate::plan::aws::scaling;
 use crate::plan::builder::update;
@@ -20,7 +20,7 @@ pub fn assume_started(state: &State, observed: &mut Observed) {
     for instance in observed.instances.iter_mut().filter(|one| one.is_stopped() && recorded.contains(&one.id)) {
         (instance.state, instance.public_address, instance.unreachable) = (InstanceState::Pending, None, None);
     }
-    for group in &mut observed.scaling_groups {
+    for group in observed.scaling_groups.iter_mut().chain(&mut observed.runners) {
         group.suspended.retain(|process| process != LAUNCH);
     }
 }
@@ -38,7 +38,7 @@ pub fn begins_empty_etcd(plan: &Plan, cluster: &Cluster) -> bool {
 /// Spot Instances cannot be stopped, and a group replaces a stopped machine. So Auto Scaling groups launch no more, and their machines
 /// are terminated, as are those of Karpenter. The desired capacity stays, and comes back with the start. Spot Instances of a group with
 /// `count` are terminated too, and the update after the start replaces them.
-pub fn plan(state: &State, Observed { instances, scaling_groups, .. }: &Observed, running: bool) -> Plan {
+pub fn plan(state: &State, Observed { instances, scaling_groups, runners, .. }: &Observed, running: bool) -> Plan {
     let mut actions: Vec<(bool, Action)> = vec![];
     for (resource, record) in &state.resources {
         let ResourceId::Instance(slot) = resource else { continue };
@@ -68,16 +68,36 @@ pub fn plan(state: &State, Observed { instances, scaling_groups, .. }: &Observed
     actions.extend(others.into_iter().map(|(_, action)| Action { after: after.clone(), ..action }));
     let switched: Vec<ActionId> = actions.iter().map(|action| action.id.clone()).collect();
     for group in scaling_groups {
-        let edit = if running { Asg::Resume(LAUNCH.into()) } else { Asg::Suspend(LAUNCH.into()) };
-        let ending = group.members.iter().filter(|member| !running && (member.serves() || member.is_pending()));
         let launched = instances.iter().filter(|one| !running && scaling::strays::is_of_karpenter(one));
         let launched = launched.filter(|one| one.tags.get(tags::GROUP).is_some_and(|name| name == group.instance_group()));
-        let ending = ending.map(|member| &member.id).chain(launched.map(|one| &one.id));
-        let ends = ending.map(|id| Call::Change(Change::TerminateInstance { instance: Ref::Known(id.clone()) }));
-        let calls = [scaling::call(&group.name, edit)].into_iter().chain(ends).collect();
         let resource = ResourceId::ScalingGroup(group.instance_group().to_owned());
-        let action = update(if running { ActionKind::Start } else { ActionKind::Stop }, resource, calls, group.name.clone());
+        let action = switch_group(resource, group, launched.map(|one| &one.id), running);
         actions.push(Action { after: if running { switched.clone() } else { after.clone() }, ..action });
     }
+    // The runner is the first to stop and the last to start, so it never sees a machine that is on its way.
+    for runner in runners {
+        let action = switch_group(ResourceId::Runner, runner, [].iter(), running);
+        if running {
+            actions.push(Action { after: switched.clone(), ..action });
+        } else {
+            actions.iter_mut().for_each(|later| later.after.push(action.id.clone()));
+            actions.insert(0, action);
+        }
+    }
     Plan { cluster: state.cluster.clone(), uid: state.uid.clone(), region: state.region.clone(), actions, ..Plan::default() }
+}
+
+/// A stop also terminates the instances of `others`.
+pub fn switch_group<'a>(
+    resource: ResourceId,
+    group: &'a ScalingGroup,
+    others: impl Iterator<Item = &'a String>,
+    running: bool,
+) -> Action {
+    let edit = if running { Asg::Resume(LAUNCH.into()) } else { Asg::Suspend(LAUNCH.into()) };
+    let ending = group.members.iter().filter(|member| !running && (member.serves() || member.is_pending()));
+    let ending = ending.map(|member| &member.id).chain(others);
+    let ends = ending.map(|id| Call::Change(Change::TerminateInstance { instance: Ref::Known(id.clone()) }));
+    let calls = [scaling::call(&group.name, edit)].into_iter().chain(ends).collect();
+    update(if running { ActionKind::Start } else { ActionKind::Stop }, resource, calls, group.name.clone())
 }

@@ -86,6 +86,10 @@ pub struct Findings {
     pub state_bucket: Option<String>,
     /// The region has no bucket of the issuer's name. It is only looked up until the documents are published.
     pub lacks_issuer_bucket: bool,
+    /// The plan is that of an update, and the state is in a directory.
+    pub lacks_runner_bucket: bool,
+    /// `None`: the spec has no runner, or the state is in no bucket.
+    pub runner: Option<super::runner::RunnerFindings>,
     /// Groups whose user data EC2 would refuse.
     pub oversized_user_data: Vec<Diagnostic>,
     pub warnings: Vec<String>,

@@ -100,7 +100,7 @@ fn static_pods_answer(list: &mut List, place: Place<'_>) -> Result<(), String> {
     match place.group.role {
         Role::Etcd => members::ready(list, place)?,
         Role::ControlPlane => list.add("api", 5 * MINUTE, Work::Now(body("api", json!({"own": own_server(place.machine)}))?)),
-        Role::Node | Role::Bastion => {}
+        Role::Node | Role::Bastion | Role::Runner => {}
     }
     Ok(())
 }

@@ -39,6 +39,7 @@ mod registries;
 mod render;
 #[cfg(test)]
 mod restart_tests;
+pub mod runner;
 pub(crate) mod runtime;
 mod scaling;
 #[cfg(test)]
@@ -97,6 +98,8 @@ pub struct Machine {
     pub peers: Peers,
     /// The user and the keys that it is known to let in. The spec may say others by now.
     pub login: crate::cluster::Login,
+    /// The runner's public key, which it is to let in.
+    pub runner_key: Option<String>,
     /// It may have a proxy, files or sysctls of an earlier spec.
     pub is_customized: bool,
     /// `None`: it is not to run keepalived.
@@ -156,11 +159,15 @@ impl Fleet {
         users
     }
 
-    /// The bastions through which a machine can be reached.
+    /// The bastions through which a machine can be reached. For the runner, control-plane nodes may serve as such.
     pub fn list_bastions(&self, machine: &Machine) -> impl Iterator<Item = &Machine> + use<'_> {
-        let is_bastion = |machine: &Machine| self.group_of(machine).is_some_and(|group| group.role == Role::Bastion);
-        let needs_one = !is_bastion(machine);
-        self.machines.values().filter(move |other| needs_one && is_bastion(other))
+        let role_of = |machine: &Machine| self.group_of(machine).map(|group| group.role);
+        let jump = match role_of(machine) {
+            Some(Role::Bastion) => None,
+            Some(Role::Runner) => self.cluster.find_runner_jump(),
+            _ => Some(Role::Bastion),
+        };
+        self.machines.values().filter(move |other| jump.is_some() && role_of(other) == jump)
     }
 
     /// The bastion that is tried first.

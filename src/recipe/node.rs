@@ -176,7 +176,7 @@ pub(crate) fn labels(place: Place<'_>, has: &Marks) -> Result<String, String> {
     let (cluster, group, machine) = (place.cluster, place.group, place.machine);
     let role = match group.role {
         Role::ControlPlane => "control-plane",
-        Role::Node | Role::Bastion | Role::Etcd => "node",
+        Role::Node | Role::Bastion | Role::Etcd | Role::Runner => "node",
     };
     let own = [
         (format!("node-role.kubernetes.io/{role}"), String::new()),

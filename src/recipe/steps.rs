@@ -206,7 +206,7 @@ pub(crate) fn join_files(place: Place<'_>, discovery: &Discovery, through: &Mach
     let config = kubeadm::join_file(place, discovery)?;
     let endpoint = match place.group.role {
         Role::ControlPlane => endpoint(place.cluster, through),
-        Role::Node | Role::Bastion | Role::Etcd => String::new(),
+        Role::Node | Role::Bastion | Role::Etcd | Role::Runner => String::new(),
     };
     body("join-files", json!({"endpoint": endpoint, "config": config.expose()})).map(Secret::new)
 }

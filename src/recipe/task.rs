@@ -45,7 +45,7 @@ pub(crate) fn steps_of(task: NodeTask, fleet: &Fleet, place: Place<'_>, bundle: 
     if matches!(task, NodeTask::Prepare | NodeTask::Customize) {
         super::metrics_firewall::add_step(&mut list, fleet)?;
     }
-    if task == NodeTask::Prepare && !cluster.ssh.authorized_keys.is_empty() {
+    if task == NodeTask::Prepare && (!cluster.ssh.authorized_keys.is_empty() || place.machine.runner_key.is_some()) {
         super::logins::others(&mut list, place)?;
     }
     if task.joins() && place.machine.peers.loopback.is_some() {

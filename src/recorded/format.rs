@@ -71,6 +71,16 @@ const ADDITIONS: &[Addition] = &[
             })
         },
     },
+    Addition {
+        format: 4,
+        release: "0.4.0",
+        feature: "repair.runner",
+        // The ids `Runner` and `RunnerTemplate`, and intents with `is_without_hooks` or `RunnerKey`, exist only beside a runner.
+        is_used: |state, model| {
+            let mut resources = state.resources.keys().chain(state.intents.values().map(|intent| &intent.resource));
+            model.runner.is_some() || state.runner_key.is_some() || resources.any(|resource| resource.is_of_runner())
+        },
+    },
 ];
 
 /// A group that has left the spec is stored until its last machine is gone.
@@ -86,7 +96,12 @@ pub const NEWEST_FORMAT: u64 = match ADDITIONS.last() {
 
 impl State {
     pub fn compute_format(&self) -> u64 {
-        find_newest(ADDITIONS, self, &self.model).map_or(BASE_FORMAT, |addition| addition.format)
+        self.compute_format_with(&self.model)
+    }
+
+    /// The format once this model is registered.
+    pub fn compute_format_with(&self, model: &Cluster) -> u64 {
+        find_newest(ADDITIONS, self, model).map_or(BASE_FORMAT, |addition| addition.format)
     }
 
     /// The warning of a plan that locks older releases out by registering this model.

@@ -52,6 +52,19 @@ impl State {
         self.forget_empty_groups();
     }
 
+    /// If the key is another one, no machine counts as having the spec's keys until it has been told.
+    pub fn set_runner_key(&mut self, key: Option<String>) {
+        if self.runner_key == key {
+            return;
+        }
+        self.runner_key = key;
+        let known = self.with_leaving(&self.model);
+        for (slot, node) in &mut self.nodes {
+            let Some(group) = Slot::read(slot, known.region()).and_then(|slot| known.group(&slot.group)) else { continue };
+            node.login.get_or_insert_with(|| RecordedLogin { login: known.login(group), pending: false }).pending = true;
+        }
+    }
+
     /// Forgets the groups that have left the spec and have no machine any more.
     pub fn forget_empty_groups(&mut self) {
         let has_machine =

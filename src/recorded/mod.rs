@@ -9,6 +9,7 @@ mod hosts;
 mod logins;
 mod repairs;
 mod requests;
+mod runner;
 mod tasks;
 
 pub use crate::task::NodePhase;
@@ -21,6 +22,7 @@ pub use hosts::KnownHost;
 pub use logins::RecordedLogin;
 pub use repairs::{Repairs, Replacement};
 pub use requests::{Deleting, Replacing};
+pub use runner::{RunnerProgram, RunnerReport};
 pub use tasks::{BeforeTask, OnFailure, TaskTarget, judge_failure};
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -131,6 +133,9 @@ pub struct State {
     pub had_etcd_volumes: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub etcd_recovery: Option<EtcdRecovery>,
+    /// The public half of the runner's SSH key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub runner_key: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -187,6 +192,7 @@ impl State {
             repairs: Repairs::default(),
             etcd_recovery: None,
             patch_begun: false,
+            runner_key: None,
         }
     }
 }

@@ -19,6 +19,12 @@ pub struct Here {
     pub bundle: Option<PathBuf>,
     /// The bundle was named for this command alone: a cluster without one refuses it.
     pub insists: bool,
+    /// The build of kubewright that a variable names for the runner.
+    pub runner_program: Option<PathBuf>,
+    /// The running program, if a Linux machine that has nothing else can run it.
+    pub own_program: Option<PathBuf>,
+    /// This machine is the cluster's runner.
+    pub is_runner: bool,
 }
 
 impl Here {
@@ -37,6 +43,10 @@ impl Here {
 
     /// Puts the files of this machine into the model of a spec; `typed` is what that spec says of them, if it is known.
     pub(crate) fn locate(&self, model: &mut Cluster, typed: Option<&SpecPaths>) {
+        // The runner has none of these files, and its runs must leave the operator's places in the state.
+        if self.is_runner {
+            return;
+        }
         model.ssh.auth = match (&self.key, typed.map(|typed| &typed.private_key), &model.ssh.auth) {
             (Some(named), ..) => SshAuth::KeyFile(named.clone()),
             (None, Some(None), _) => SshAuth::Agent,

@@ -77,6 +77,7 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
     components.signed_kubelets =
         components.has(crate::cluster::Hardening::VerifyKubelets) && can_sign_kubelets(&components, &groups);
     Some(Cluster {
+        runner: build_runner(spec, &zones),
         name: value(&spec.name)?.0,
         kubernetes: value(&spec.kubernetes)?,
         platform: match aws.and_then(|aws| value(&aws.region)) {
@@ -144,6 +145,11 @@ pub(crate) fn cluster(spec: &SpecFile, around: &Surroundings, findings: &mut Fin
         registries: spec.registries.as_ref()?.value.values().map(hosts::registry).collect::<Option<_>>()?,
         groups,
     })
+}
+
+fn build_runner(spec: &SpecFile, zones: &[String]) -> Option<Box<InstanceGroup>> {
+    let repair = spec.repair.as_ref().map(|at| &at.value).filter(|repair| value(&repair.runner) == Some(true))?;
+    Some(Box::new(crate::cluster::runner::build_group(value(&repair.machine_type)?.0, zones.to_vec())))
 }
 
 fn api(keys: &ApiKeys) -> Option<Api> {

@@ -10,6 +10,7 @@ mod events_etcd;
 mod hardening;
 mod ipv6;
 mod releases;
+mod repair;
 mod resources;
 mod roles;
 mod scaling;
@@ -21,6 +22,7 @@ pub(crate) use events_etcd::EventsEtcdKeys;
 pub(crate) use hardening::HardeningKeys;
 pub(crate) use ipv6::Ipv6Keys;
 pub(crate) use releases::ReleaseKeys;
+use repair::RepairKeys;
 pub(crate) use resources::{QuantityKeys, ResourceKeys};
 pub(crate) use roles::{IamKeys, PodRoleKeys};
 use scaling::ScaleKeys;
@@ -101,6 +103,8 @@ table! {
         containerd: FreeFields = default({});
         /// How soon an unresponsive node becomes NotReady, and its pods are evicted.
         lost_nodes: LostNodeKeys = default({});
+        /// Unattended repairs.
+        repair: RepairKeys = default({}) on Ec2;
         /// kubeadm's patches, for every machine that runs their target.
         patches: List<PatchKeys> = default([]);
         /// kubeadm preflight checks whose errors are ignored, by name; `all` is refused.

@@ -6,6 +6,7 @@ use super::error::StoreError;
 use super::gitignore::GITIGNORE;
 use super::lock::LOCK;
 use super::objects::{ObjectError, Objects};
+use super::runner::RUNNER;
 use super::snapshots::ETCD;
 
 /// An object of somebody else in the store, for a warning; of a large bucket only the first page of its list is looked at.
@@ -17,7 +18,7 @@ pub async fn foreign(objects: &dyn Objects) -> Result<Option<String>, StoreError
 /// A name in a cluster's folder that kubewright gives.
 pub(super) fn is_ours(name: &str) -> bool {
     match name.split_once('/') {
-        Some((folder, _)) => [REVISIONS, SECRETS, JOURNAL, ETCD, DAMAGED].contains(&folder),
+        Some((folder, _)) => [REVISIONS, SECRETS, JOURNAL, ETCD, DAMAGED, RUNNER].contains(&folder),
         None => [STATE, SPEC, LOCK, GITIGNORE].contains(&name),
     }
 }

@@ -7,6 +7,7 @@ use super::envelope::Document;
 use super::error::StoreError;
 use super::lock::LOCK;
 use super::objects::Version;
+use super::runner::RUNNER;
 use super::settle::Settled;
 use super::snapshots::ETCD;
 
@@ -21,7 +22,8 @@ impl ClusterStore {
     pub async fn forget(&self, held: Option<&Held>, keep_history: bool) -> Result<usize, StoreError> {
         let grave = self.bury(held).await?;
         let listed = self.settler.list(self.cluster()).await?;
-        let folders = if keep_history { &[SECRETS, JOURNAL][..] } else { &[SECRETS, JOURNAL, REVISIONS, DAMAGED, ETCD] };
+        let folders =
+            if keep_history { &[SECRETS, JOURNAL, RUNNER][..] } else { &[SECRETS, JOURNAL, RUNNER, REVISIONS, DAMAGED, ETCD] };
         let inside = |key: &str| folders.iter().any(|folder| key.starts_with(&format!("{}/", self.key(folder))));
         let mut doomed = Vec::new();
         for key in listed.iter().filter(|key| **key == self.key(SPEC) || inside(key)) {

@@ -4,7 +4,7 @@
 //! `cloud::aws::objects` and, for tests, by [`memory`]. [`cluster`] is the layout of one cluster on top of it:
 //!
 //! ```text
-//! <cluster>/spec.toml  revisions/NNNN.toml  state.json  lock.json  secrets/  journal/  damaged/  etcd/
+//! <cluster>/spec.toml  revisions/NNNN.toml  state.json  lock.json  secrets/  journal/  damaged/  etcd/  runner/
 //! ```
 //!
 //! The lock is advisory; the compare-and-swap of `state.json` is the fence. A write that a store refuses or does not answer
@@ -32,6 +32,7 @@ mod previous;
 pub mod recorder;
 mod revisions;
 mod run_record;
+mod runner;
 mod secrets;
 mod settle;
 mod snapshots;
@@ -56,5 +57,6 @@ pub use memory::MemoryObjects;
 pub use objects::{Condition, Object, ObjectError, Objects, StoreFacts, Version};
 pub use recorder::Recorder;
 pub use run_record::RunRecord;
+pub use runner::{RUNNER_KEY, RunnerObjects};
 pub use snapshots::{Listed, PART, Restore, RestorePhase, Snapshot};
 pub use status::{Earlier, LockStatus};

@@ -60,25 +60,37 @@ def metadata(path: str) -> str:
         raise
 
 
-def call(region: str, service: str, action: str, fields: dict[str, str]) -> ElementTree.Element:
-    """Signs with signature version 4. Every failure is an OSError."""
+def locate(region: str, service: str) -> str:
+    domain = "amazonaws.com.cn" if region.startswith("cn-") else "amazonaws.com"
+    return os.environ.get("AWS_ENDPOINT_URL") or f"https://{service}.{region}.{domain}"
+
+
+def sign(region: str, service: str, method: str, url: str, body: bytes) -> dict[str, str]:
+    """The headers of signature version 4, for a URL without a query."""
     keys = json.loads(metadata("iam/security-credentials/" + metadata("iam/security-credentials/")) or "{}")
     if "Token" not in keys:
         raise OSError("this machine has no IAM role")
-    domain = "amazonaws.com.cn" if region.startswith("cn-") else "amazonaws.com"
-    url = os.environ.get("AWS_ENDPOINT_URL") or f"https://{service}.{region}.{domain}"
-    body = urllib.parse.urlencode({"Action": action, "Version": VERSIONS[service], **fields}).encode()
     now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
-    headers = {"host": urllib.parse.urlsplit(url).netloc, "x-amz-date": now, "x-amz-security-token": keys["Token"]}
+    digest, parts = hashlib.sha256(body).hexdigest(), urllib.parse.urlsplit(url)
+    of_s3 = {"x-amz-content-sha256": digest} if service == "s3" else {}
+    headers = {"host": parts.netloc, **of_s3, "x-amz-date": now, "x-amz-security-token": keys["Token"]}
     names, lines = ";".join(headers), "".join(f"{name}:{value}\n" for name, value in headers.items())
-    request = f"POST\n/\n\n{lines}\n{names}\n{hashlib.sha256(body).hexdigest()}"
+    request = f"{method}\n{parts.path}\n\n{lines}\n{names}\n{digest}"
     scope = f"{now[:8]}/{region}/{service}/aws4_request"
     key = ("AWS4" + keys["SecretAccessKey"]).encode()
     for text in [*scope.split("/"), f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{hashlib.sha256(request.encode()).hexdigest()}"]:
         key = hmac.digest(key, text.encode(), "sha256")
     credential = f"Credential={keys['AccessKeyId']}/{scope}, SignedHeaders={names}, Signature={key.hex()}"
+    return {**headers, "authorization": "AWS4-HMAC-SHA256 " + credential}
+
+
+def call(region: str, service: str, action: str, fields: dict[str, str]) -> ElementTree.Element:
+    """Every failure is an OSError."""
+    url = locate(region, service) + "/"
+    body = urllib.parse.urlencode({"Action": action, "Version": VERSIONS[service], **fields}).encode()
+    headers = sign(region, service, "POST", url, body)
     try:
-        return ElementTree.fromstring(send(url + "/", "POST", {**headers, "authorization": "AWS4-HMAC-SHA256 " + credential}, body))
+        return ElementTree.fromstring(send(url, "POST", headers, body))
     except urllib.error.HTTPError as error:
         raise OSError(f"{service}:{action} failed with {error.code}: {error.read()[:600]!r}") from None
     except OSError as error:

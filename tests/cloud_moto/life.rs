@@ -216,6 +216,7 @@ pub fn request((subnet, group, key): (&str, &str, &str), image: &Image, tags: Ta
         instance_profile: None,
         metadata_hop_limit: 1,
         source_dest_check: true,
+        runner_key: None,
         spot: false,
         tags,
     }

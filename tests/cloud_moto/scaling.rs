@@ -125,7 +125,8 @@ async fn life_of_group(script: &mut Script<'_>, name: &str, image: &Image) {
     let template = known(&script.make("a template", Change::Asg { name: name.into(), edit: create.clone() }).await);
     let templates = script.cloud.launch_templates(&script.scope()).await;
     script.show("templates", templates, |one| format!("{} {:?}", one.name, one.tags));
-    let request = |scaling| GroupRequest { template: template.clone(), subnets: subnets.clone(), scaling };
+    let request =
+        |scaling| GroupRequest { template: template.clone(), subnets: subnets.clone(), scaling, is_without_hooks: false };
     let on_demand = Scaling { max: 3, machine_types: vec!["t3.large".into()], ..Scaling::default() };
     let spot = Scaling {
         min: 4,

@@ -58,6 +58,7 @@ mod restricted;
 mod rolling;
 mod rpm;
 mod rules;
+mod runner;
 mod runtimes;
 mod scaling;
 mod scaling_beside;
@@ -193,6 +194,8 @@ const REAL: &[(&str, Test)] = &[
     ("a_trial_keeps_pod_roles_and_its_snapshot_is_restored_after_an_abort", trial::keeps_pod_roles_and_snapshots),
     ("the_runner_of_the_guide_repairs_and_measures_under_its_role", pipelines::runner),
     ("two_runners_repair_a_kubelet_an_instance_and_an_etcd_member", repair::heals),
+    ("the_runner_and_the_only_control_plane_node_return_by_themselves", runner::returns_with_the_only_node),
+    ("the_runner_repairs_after_a_roll_and_from_another_zone", runner::outlasts_a_roll_and_its_zone),
     ("timers_repair_a_lost_quorum_and_a_worker_until_its_successors_keep_dying", timers::repair),
     ("one_lost_control_plane_node_without_a_zone_loses_no_write_and_no_pod", recovery::one_node),
     ("three_lost_control_plane_nodes_lose_no_write_and_no_pod_also_when_killed", recovery::three_nodes),

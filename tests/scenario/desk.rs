@@ -91,6 +91,10 @@ impl Outside for Desk {
         self.variables.get(name).map(ToString::to_string)
     }
 
+    fn locate_program(&self) -> Option<PathBuf> {
+        self.world.locate_program()
+    }
+
     async fn request_login_token(&self, region: Option<&str>, audience: &str) -> Result<Option<Secret>, CloudError> {
         Ok(region.map(|region| Secret::new(format!("{region} {audience}"))))
     }

@@ -2,6 +2,7 @@
 
 use kubewright::clock::Clock;
 use kubewright::inspect::Query;
+use kubewright::store::MemoryObjects;
 use serde_json::json;
 
 use super::desk::Desk;
@@ -83,6 +84,17 @@ async fn a_dead_machine_and_a_repair_that_gave_up_are_counted() {
     }
     let samples = export(&world, "dead", 0, &["MachineDead", "ClusterInvalid", "RepairGaveUp", "RepairBlocked"]).await;
     assert!(samples.contains("repairs_given_up{} 1") && samples.contains("machines_in_service{,group=\"nodes\"} 0"), "{samples}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silent_runner_is_a_warning() {
+    let world = World::new();
+    let world = World { store: Store::Memory(MemoryObjects::in_bucket(world.clock.clone(), "acme").into()), ..world };
+    let create = format!("create cluster -f {} --set repair.runner=true --state s3://acme --yes", world.spec(SMALL));
+    let _ = world.enter(&create).await.expect(0);
+    let _ = world.enter("etcd snapshot").await.expect(0);
+    tokio::time::sleep(std::time::Duration::from_secs(3600)).await;
+    assert!(export(&world, "runner", 0, &["RunnerDown"]).await.contains("runner_up{} 0"));
 }
 
 #[tokio::test(start_paused = true)]

@@ -155,6 +155,7 @@ fn foreign_changes() -> Vec<(&'static str, Edit)> {
         profiles: _,
         egress_only_gateways: _,
         scaling_groups: _,
+        runners: _,
         providers: _,
         launch_templates: _,
         borrowed: _,

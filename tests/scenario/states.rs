@@ -10,9 +10,11 @@ mod kubeconfigs;
 mod losses;
 mod moves;
 mod recovery;
+mod runner;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
@@ -27,6 +29,8 @@ use crate::support::world::{Ran, World};
 struct Team {
     world: World,
     buckets: Mutex<BTreeMap<String, Arc<MemoryObjects>>>,
+    /// Commands run on the cluster's runner.
+    is_runner: AtomicBool,
 }
 
 impl Team {
@@ -38,7 +42,7 @@ impl Team {
     }
 
     fn new(world: World) -> Self {
-        Self { world, buckets: Mutex::default() }
+        Self { world, buckets: Mutex::default(), is_runner: false.into() }
     }
 
     fn bucket(&self, name: &str) -> Arc<MemoryObjects> {
@@ -89,7 +93,12 @@ impl Outside for Team {
     }
 
     fn variable(&self, name: &str) -> Option<String> {
-        (name == "PATH").then(|| self.world.home.path().display().to_string())
+        let is_set = name == "PATH" || (name == "KUBEWRIGHT_RUNNER_KEY" && self.is_runner.load(Ordering::Relaxed));
+        is_set.then(|| self.world.home.path().display().to_string())
+    }
+
+    fn locate_program(&self) -> Option<PathBuf> {
+        self.world.locate_program()
     }
 
     async fn interrupted(&self) {

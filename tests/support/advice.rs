@@ -15,7 +15,7 @@ use super::world::{Ran, Store, World, flat};
 /// A suggestion with one of these words is parsed, and not run.
 const NOT_RUN: [(&[&str], &str); 3] = [
     (&["FILE", "DIR", "NAME", "TYPE", "ZONE"], "a person fills it in"),
-    (&["ssh", "proxy", "edit"], "it starts another program"),
+    (&["ssh", "logs", "proxy", "edit"], "it starts another program"),
     (&["--plan-out", "--kubeconfig", "--write", "bundle"], "it writes a file that the test may read"),
 ];
 

@@ -52,6 +52,7 @@ pub fn cluster(public_key: &str, key: &Path, bundle: &Path) -> Cluster {
         timeout_factor: 1,
         runtime_sources: Box::default(),
         releases: Box::default(),
+        runner: None,
         schedule: None,
         addons: Default::default(),
         features: Default::default(),

@@ -93,6 +93,10 @@ impl Outside for World {
         (name == "EDITOR").then(|| "true".into())
     }
 
+    fn locate_program(&self) -> Option<PathBuf> {
+        Some(self.home.path().join(".local/bin/kubewright"))
+    }
+
     async fn interrupted(&self) {
         self.interrupts.acquire().await.unwrap().forget();
     }
@@ -116,6 +120,7 @@ impl World {
         let home = tempfile::tempdir().unwrap();
         for (path, text) in [
             (".ssh/id_ed25519.pub", KEY),
+            (".local/bin/kubewright", &make_program()),
             (".lab/bundle/VERSION", "v1.34.2\n"),
             ("clusters/patch.yaml", "maxPods: 60\n"),
             ("other/VERSION", "v1.34.2\n"),
@@ -306,6 +311,11 @@ impl World {
         });
         id
     }
+}
+
+/// What passes for this release on Linux on x86_64, whose number in ELF's header is the `>`.
+pub fn make_program() -> String {
+    format!("\x7fELF{:14}>\0{}", "", kubewright::operation::runner::RELEASE_MARK)
 }
 
 /// How a machine is lost.

@@ -1,4 +1,4 @@
-//! The parts of a cloud-config that a container carries out: `write_files` and `runcmd`.
+//! The parts of a cloud-config that a container carries out: `ssh_authorized_keys`, `write_files` and `runcmd`.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -9,6 +9,8 @@ use serde::Deserialize;
 
 #[derive(Deserialize)]
 pub struct CloudConfig {
+    #[serde(default)]
+    pub ssh_authorized_keys: Vec<String>,
     #[serde(default)]
     pub write_files: Vec<NewFile>,
     #[serde(default)]

@@ -16,6 +16,8 @@ use crate::world::Instance;
 /// The users that the base image has, with their ids.
 const USERS: [(&str, u32); 2] = [("admin", 1000), ("ubuntu", 1001)];
 
+const RUNNER: &str = "etc/systemd/system/kubewright-runner.service";
+
 /// The folders of one node.
 pub struct Disk {
     pub dir: PathBuf,
@@ -63,7 +65,7 @@ impl Disk {
             super::image::copy(captured, self).context("copying the image's disk")?;
         }
         self.names(instance)?;
-        self.login(instance)?;
+        self.login(instance, &[instance.public_key.clone().unwrap_or_default()])?;
         self.host_keys(instance)?;
         self.user_data(instance)?;
         if let (Some(images), None) = (images, captured) {
@@ -115,16 +117,17 @@ impl Disk {
         self.write("etc/machine-id", 0o444, &uuid.replace('-', ""))
     }
 
-    fn login(&self, instance: &Instance) -> Result<()> {
+    fn login(&self, instance: &Instance, added: &[String]) -> Result<()> {
         let Some((user, id)) = USERS.iter().find(|(name, _)| *name == instance.login_user) else {
             anyhow::bail!("the base image has no user {}", instance.login_user);
         };
         let file = format!("home/{user}/.ssh/authorized_keys");
         // cloud-init adds to the keys that the image has.
         let mut keys = self.read(&file)?;
-        let key = instance.public_key.as_deref().unwrap_or_default().trim();
-        if !keys.lines().any(|line| line == key) {
-            keys += &format!("{key}\n");
+        for key in added.iter().map(|key| key.trim()) {
+            if !keys.lines().any(|line| line == key) {
+                keys += &format!("{key}\n");
+            }
         }
         self.write(&file, 0o600, &keys)?;
         let home = self.upper().join("home").join(user);
@@ -151,7 +154,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Where cloud-init leaves it. There is no cloud-init in a node: of what it would do, only `write_files` and `runcmd` are done.
+    /// Where cloud-init leaves it. There is no cloud-init in a node: of what it would do, only [`CloudConfig`] is done.
     fn user_data(&self, instance: &Instance) -> Result<()> {
         let base = "var/lib/cloud";
         self.write(&format!("{base}/data/instance-id"), 0o644, &format!("{}\n", instance.id))?;
@@ -161,6 +164,7 @@ impl Disk {
             if bytes.starts_with(b"#cloud-config") {
                 let config: CloudConfig =
                     serde_saphyr::from_str(&String::from_utf8_lossy(&bytes)).context("reading the user data")?;
+                self.login(instance, &config.ssh_authorized_keys)?;
                 for file in &config.write_files {
                     self.write_bytes(file.path.trim_start_matches('/'), file.mode()?, &file.bytes()?)?;
                 }
@@ -170,9 +174,23 @@ impl Disk {
                 }
             }
         }
+        if self.is_runner() {
+            self.write(&format!("{RUNNER}.d/lab.conf"), 0o644, include_str!("../../base/runner.conf"))?;
+            self.write(
+                "etc/lab/aws-config",
+                0o644,
+                "[default]\ncredential_process = /usr/bin/python3 -B /etc/lab/role_keys.py\n",
+            )?;
+            self.write("etc/lab/role_keys.py", 0o644, include_str!("../../base/role_keys.py"))?;
+        }
         let link = self.place(&format!("{base}/instance"))?;
         std::os::unix::fs::symlink(format!("instances/{}", instance.id), link)?;
         Ok(())
+    }
+
+    /// Whether its user data makes it the machine of `repair.runner`.
+    pub fn is_runner(&self) -> bool {
+        self.upper().join(RUNNER).exists()
     }
 
     /// That of the node's sshd: 22, unless its user data says otherwise.

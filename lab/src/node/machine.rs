@@ -55,6 +55,10 @@ pub fn start(id: &str, disk: &Disk, groups: &[PathBuf]) -> Result<Child> {
     command.arg(format!("--bind={}:/var/lib/containerd", disk.containerd().display()));
     command.args(disk.other_runtimes().map(|(dir, inside)| format!("--bind={}:{inside}", dir.display())));
     command.arg(format!("--bind={}:/lab-console", disk.console().display()));
+    // A dev build of kubewright reads its templates from the source tree.
+    if disk.is_runner() {
+        command.arg(format!("--bind-ro={}", Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("templates").display()));
+    }
     command.arg("/lab-init");
     command
         // only the node's own network settings may be written; lab-init stands in for the rest

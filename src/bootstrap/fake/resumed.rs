@@ -26,7 +26,7 @@ impl ResumedNodes {
                     Role::ControlPlane => NodeTask::JoinControlPlane,
                     Role::Node => NodeTask::JoinWorker,
                     Role::Etcd => NodeTask::JoinEtcd,
-                    Role::Bastion => return None,
+                    Role::Bastion | Role::Runner => return None,
                 };
                 Some(Asked { succeeded: Some(true), ..Asked::of(task, &machine.slot, fleet) })
             });

@@ -5,6 +5,9 @@ use super::{Fleet, Line, Machine, SshNodes, locked, silent};
 impl SshNodes {
     /// The first bastion that answers. If none does, the usual one is waited for, and its error is reported.
     pub(super) async fn choose_bastion<'a>(&self, fleet: &'a Fleet, machine: &Machine) -> Option<&'a Machine> {
+        if self.runner_key.is_some() {
+            return None;
+        }
         // Without host keys it may still boot.
         let candidates = Vec::from_iter(fleet.list_bastions(machine).filter(|bastion| !bastion.host_keys.is_empty()));
         if candidates.len() < 2 {

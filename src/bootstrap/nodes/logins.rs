@@ -21,6 +21,10 @@ impl SshNodes {
 
     /// An instance has the login that is recorded for it. The spec's may be a correction of that, or may have been installed by now.
     pub(super) fn instance_logins(&self, recorded: &cluster::Login, users: Vec<String>, ssh: &Ssh) -> (String, Login, Fallback) {
+        if let Some(path) = self.runner_key.clone() {
+            let user = users.first().cloned().unwrap_or_default();
+            return (user, Login::KeyFile { path, passphrase: None }, Fallback { users, logins: vec![], proxy: vec![] });
+        }
         let own = ssh.key();
         let earlier = recorded.keys.iter().filter(|key| key.public != own.public);
         let mut logins: Vec<Login> = earlier.flat_map(|key| [self.login(key), agent(&key.public)]).collect();

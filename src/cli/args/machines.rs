@@ -35,7 +35,7 @@ pub struct BakeArgs {
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  kubewright ssh nodes-us-east-1a-1\n  kubewright ssh nodes -- uptime")]
 pub struct SshArgs {
-    /// A name from `get instances`, an instance id, a Node, or an instance group
+    /// A name from `get instances`, an instance id, a Node, an instance group, or `runner`
     #[arg(value_name = "NODE")]
     pub machine: String,
     /// Allocate a terminal for the command
@@ -52,12 +52,12 @@ pub struct SshArgs {
     after_help = "Examples:\n  kubewright logs nodes-us-east-1a-1 --follow\n  kubewright logs control-plane etcd --lines 50"
 )]
 pub struct LogsArgs {
-    /// A name from `get instances`, an instance id, a Node, or an instance group
+    /// A name from `get instances`, an instance id, a Node, an instance group, or `runner`
     #[arg(value_name = "NODE")]
     pub machine: String,
-    /// A systemd unit, a container of kube-system such as kube-apiserver, or `kernel`
-    #[arg(value_name = "UNIT", default_value = "kubelet")]
-    pub unit: String,
+    /// A systemd unit, a container of kube-system such as kube-apiserver, or `kernel`. Default: kubelet, or the runner's repairs
+    #[arg(value_name = "UNIT")]
+    pub unit: Option<String>,
     /// How many of the last lines to print
     #[arg(short = 'n', long, visible_alias = "tail", value_name = "N", default_value_t = 200)]
     pub lines: u32,

@@ -29,6 +29,7 @@ use crate::spec::{Assignment, add_group, assign};
 use crate::store::Location;
 
 const BOUNDARY: &str = "boundary";
+const RUNNER_BOUNDARY: &str = "boundary-runner";
 /// `aws cloudformation deploy` needs a bucket for a larger template.
 const MAX_TEMPLATE: usize = 51_200;
 const OWN_BOUNDARY: &str = "set iam.permissions_boundary to a policy of your own that allows all that the roles need";
@@ -77,6 +78,7 @@ pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refu
     }
     let attached = policies.len();
     policies.extend(needs.boundary().filter(|_| purpose.is_none()).map(|policy| (BOUNDARY, policy)));
+    policies.extend(needs.build_runner_boundary().filter(|_| purpose.is_none()).map(|policy| (RUNNER_BOUNDARY, policy)));
     check(&needs, &policies)?;
     // They stand beside the operator's policies, in a stack of their own.
     let owner = purpose.map_or_else(|| cluster.name.clone(), |purpose| format!("{}-{purpose}", cluster.name));
@@ -240,8 +242,11 @@ fn check(needs: &Needs<'_>, policies: &[(&str, Value)]) -> Result<(), Diagnostic
     for (kind, policy) in policies {
         let size = policy.to_string().len();
         if size > MAX_SIZE {
-            let next =
-                if *kind == BOUNDARY { OWN_BOUNDARY } else { "use shorter names, or fewer KMS keys and instance profiles" };
+            let next = if kind.starts_with(BOUNDARY) {
+                OWN_BOUNDARY
+            } else {
+                "use shorter names, or fewer KMS keys and instance profiles"
+            };
             return Err(Diagnostic::new(format!("the {kind} policy has {size} characters, and IAM allows {MAX_SIZE}")).next(next));
         }
     }

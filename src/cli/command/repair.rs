@@ -10,6 +10,7 @@ use crate::cli::text::{Ink, Page, ink};
 use crate::diagnostic::Diagnostic;
 use crate::operation::End;
 use crate::operation::repair::{Finding, RepairReport, Verdict, apply_repair, prepare_repair};
+use crate::operation::runner::repair_as_runner;
 use crate::report::exit;
 use crate::suggestion::Suggest;
 
@@ -22,7 +23,10 @@ pub async fn run(session: &Session<'_>, args: RepairArgs) -> Result<u8, Refusal>
     let after = args.after.map_or(AFTER, |after| after.try_into().unwrap_or(SignedDuration::MAX));
     let command = Suggest::Repair.of(&name).each("--after", args.after.map(|after| format!("{}s", after.as_secs())));
     let report = if args.yes {
-        let work = |events, stop| apply_repair(&env, &name, after, events, stop);
+        let work = async |events, stop| match env.here.is_runner {
+            true => Box::pin(repair_as_runner(&env, &name, after, events, stop)).await,
+            false => Box::pin(apply_repair(&env, &name, after, events, stop)).await,
+        };
         session.run_interruptible((&env, &name, &command.clone().yes()), work).await?
     } else {
         prepare_repair(&env, &name, after).await?
@@ -66,14 +70,7 @@ fn show(session: &Session<'_>, report: &RepairReport) -> Page {
         page.flow(0, 2, vec![ink(Ink::Strong, format!("{label}: ")), format!("{slot} ({instance}) {why}{rest}.").into()]);
     };
     for finding in &report.done {
-        let label = match finding.verdict {
-            Verdict::Reboot => "Rebooted",
-            Verdict::Start => "Started",
-            Verdict::Uncordon => "Uncordoned",
-            Verdict::Restore { .. } => "Restored from etcd's volume",
-            _ => "Replaced",
-        };
-        add(label, finding, String::new());
+        add(finding.verdict.name_done(), finding, String::new());
     }
     for finding in &report.left {
         match &finding.verdict {

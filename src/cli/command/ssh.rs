@@ -34,7 +34,8 @@ pub async fn logs(session: &Session<'_>, args: LogsArgs) -> Result<u8, Refusal> 
     if args.follow && (found.is_group || !session.is_for_people()) {
         return Err(Refusal::Usage("--follow needs one machine, and no --output".into()));
     }
-    run(session, &found, Some(log_command(&args.unit, args.lines, args.follow)?), false).await
+    let unit = args.unit.as_deref().unwrap_or(if found.is_runner { crate::cluster::runner::UNIT } else { "kubelet" });
+    run(session, &found, Some(log_command(unit, args.lines, args.follow)?), false).await
 }
 
 pub async fn proxy(session: &Session<'_>, args: ProxyArgs) -> Result<u8, Refusal> {

@@ -114,7 +114,7 @@ async fn move_state(session: &Session<'_>, transfer: &Transfer, create_bucket: b
     }
     session.next("From now on:", format!("export KUBEWRIGHT_STATE={to}"), None);
     if moved.needs_update {
-        let remark = Some("sends scheduled snapshots to the new place");
+        let remark = Some("tells the machines the new place");
         session.next("Next:", Suggest::Update.of(name).option("--state", &moved.to).yes(), remark);
     }
     Ok(exit::DONE)

@@ -127,6 +127,13 @@ fn page(session: &Session<'_>, status: &Status) -> Page {
         let text = "the scheduled one is overdue; the etcd leader's journal shows why: journalctl -u kubewright-snapshot";
         page.flow(2 + LABEL, 2 + LABEL, vec![ink(Ink::Warn, text)]);
     }
+    if let Some(runner) = &status.runner {
+        let text = runner.detail.clone();
+        page.labelled(2, LABEL, "runner", vec![if runner.needs_attention() { ink(Ink::Warn, text) } else { text.into() }]);
+        if let Some((time, what)) = runner.report.as_ref().and_then(|report| report.last_repair.as_ref()) {
+            page.flow(2 + LABEL, 4 + LABEL, vec![format!("last repair, {}: {what}", time.strftime("%F %H:%M UTC")).into()]);
+        }
+    }
     for warning in &status.store_warnings {
         page.labelled(2, LABEL, "warning", vec![ink(Ink::Warn, warning)]);
     }

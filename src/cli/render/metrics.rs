@@ -90,6 +90,8 @@ impl Measured for Status {
         let unfinished = operations.iter().filter_map(|name| Some(([name.as_str()?], 1.0)));
         gauges.add(("operation_unfinished", "An operation that has begun."), ["operation"], unfinished)?;
         gauges.add_one("repairs_given_up", "Machines that repair has given up on.", Some(self.repairs_given_up.len() as f64))?;
+        let is_up = self.runner.as_ref().and_then(|runner| runner.is_up());
+        gauges.add_one("runner_up", "Whether the runner reports, and its last repair has worked.", is_up.map(f64::from))?;
 
         let patches = self.patches.iter().filter_map(|lookup| match lookup.result {
             Freshness::Current => Some(([lookup.component.as_str()], 0.0)),

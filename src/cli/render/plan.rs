@@ -159,6 +159,7 @@ impl PlanView<'_> {
             ResourceId::Records | ResourceId::ZoneAssociation => Section::Names,
             ResourceId::IamRole(_) | ResourceId::InstanceProfile(_) => Section::Roles,
             ResourceId::PodRole(_) | ResourceId::OidcProvider(_) => Section::Roles,
+            ResourceId::Runner | ResourceId::RunnerTemplate(_) => Section::Runner,
             ResourceId::Leftover(crate::desired::Leftover::Volume, _) => Section::Volumes,
             ResourceId::Leftover(..) | ResourceId::ExternalRecords(_) => Section::Leftovers,
             ResourceId::Instance(name) | ResourceId::ScalingGroup(name) | ResourceId::LaunchTemplate(name) => {

@@ -10,6 +10,7 @@ pub(super) enum Section<'a> {
     Group(usize, &'a str),
     OtherInstances,
     OtherHosts,
+    Runner,
     Volumes,
     Leftovers,
 }
@@ -21,6 +22,7 @@ impl Section<'_> {
             Self::Firewall => "firewall and SSH key".into(),
             Self::Names => "names".into(),
             Self::Roles => "roles".into(),
+            Self::Runner => "unattended repairs".into(),
             Self::Volumes => "volumes".into(),
             Self::Leftovers => "created by Kubernetes".into(),
             Self::Group(_, name) => format!("instance group {name}"),

@@ -32,6 +32,8 @@ pub fn resource(id: &ResourceId) -> String {
         ResourceId::OidcProvider(_) => "OIDC provider".into(),
         ResourceId::ScalingGroup(group) => format!("Auto Scaling group {group}"),
         ResourceId::LaunchTemplate(name) => format!("launch template {name}"),
+        ResourceId::Runner => "runner".into(),
+        ResourceId::RunnerTemplate(name) => format!("launch template {name}"),
         ResourceId::Leftover(kind, name) => format!("{} {name}", kind.words()),
     }
 }

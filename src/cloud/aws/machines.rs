@@ -126,7 +126,7 @@ impl AwsCloud {
         let profile = wanted.instance_profile.as_ref().map(|name| IamInstanceProfileSpecification::builder().name(name).build());
         let kinds = [ResourceType::Instance, ResourceType::Volume, ResourceType::NetworkInterface];
         let tags: Vec<_> = kinds.into_iter().filter_map(|kind| tagged(kind, &wanted.tags)).collect();
-        let user_data = (!wanted.user_data.is_empty()).then(|| STANDARD.encode(&wanted.user_data));
+        let user_data = (!wanted.user_data.is_empty()).then(|| STANDARD.encode(wanted.join_user_data()));
         let request = self
             .ec2
             .run_instances()

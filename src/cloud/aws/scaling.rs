@@ -76,7 +76,7 @@ impl AwsCloud {
                     .max_size(data.scaling.max.cast_signed())
                     .desired_capacity(desired.cast_signed())
                     .capacity_rebalance(data.scaling.spot)
-                    .set_lifecycle_hook_specification_list(Some(hooks()))
+                    .set_lifecycle_hook_specification_list((!data.is_without_hooks).then(hooks))
                     .set_tags(Some(sdk_tags(name, tags)));
                 send(&self.pace, call, Repeat::Never, || request.clone().send()).await?;
                 made(call, Some(name))

@@ -305,6 +305,7 @@ fn machine(tags: Tags) -> Change {
         instance_profile: Some("p".into()),
         metadata_hop_limit: 2,
         source_dest_check: true,
+        runner_key: None,
         spot: false,
         tags,
     };

@@ -16,6 +16,7 @@ impl World {
             target_groups,
             // No listing shows what a template launches.
             scaling_groups: _,
+            runners: _,
             launch_templates: _,
             providers,
             etcd_volumes: _,
@@ -104,6 +105,7 @@ fn request_of(seen: &Instance) -> RunInstance {
         instance_profile: None,
         metadata_hop_limit: 1,
         source_dest_check: seen.source_dest_check.unwrap_or(true),
+        runner_key: None,
         spot: seen.spot,
         tags: seen.tags.clone(),
     }

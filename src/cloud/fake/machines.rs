@@ -159,7 +159,7 @@ impl World {
                 ),
             ));
         }
-        if request.user_data.len() > 16 * 1024 {
+        if request.join_user_data().len() > 16 * 1024 {
             return invalid("User data is limited to 16384 bytes".to_owned());
         }
         if request.root_device != image.root_device {

@@ -1,6 +1,6 @@
 //! Auto Scaling groups and launch templates. Groups launch and terminate whenever time goes on.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::listings::within;
@@ -36,6 +36,8 @@ pub struct FakeScaling {
     pub failures: Vec<&'static str>,
     /// When each group whose launch has failed tries again.
     retries: BTreeMap<String, Duration>,
+    /// Groups whose machines are in service at once.
+    without_hooks: BTreeSet<String>,
 }
 
 fn invalid(message: impl Into<String>) -> Refusal {
@@ -74,6 +76,7 @@ impl World {
             Asg::Create { data, desired, tags } => {
                 check_tags(&tags)?;
                 let group = self.placed(&data, ScalingGroup { name: name.into(), desired, tags, ..ScalingGroup::default() })?;
+                self.scaling.without_hooks.extend(data.is_without_hooks.then(|| name.to_owned()));
                 self.count("auto-scaling-group");
                 self.born.insert(name.into(), self.time);
                 self.scaling.groups.insert(made.insert(name.to_owned()).clone(), group);
@@ -202,6 +205,7 @@ impl World {
             instance_profile: Some(data.instance_profile),
             metadata_hop_limit: data.metadata_hop_limit,
             source_dest_check: true,
+            runner_key: None,
             spot: group.scaling.spot && on_demand.count() >= group.scaling.on_demand_base as usize,
             tags: data.tags,
         };
@@ -209,7 +213,8 @@ impl World {
         let id = self.run_instance(&token, &request)?.id.unwrap_or_default();
         self.hurry(&id);
         let zone = self.instances.get(&id).map(|one| one.seen.zone.clone()).unwrap_or_default();
-        Ok(Member { id, zone, machine_type: request.machine_type, state: "Pending:Wait".into(), template: Some(template.name) })
+        let state = if self.scaling.without_hooks.contains(&group.name) { Member::IN_SERVICE } else { "Pending:Wait" };
+        Ok(Member { id, zone, machine_type: request.machine_type, state: state.into(), template: Some(template.name) })
     }
 }
 

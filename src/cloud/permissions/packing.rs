@@ -34,3 +34,34 @@ fn join(host: &Value, kind: &str, guest: &Value) -> Value {
     }
     document([statements(host), added].concat())
 }
+
+/// One short policy that allows the same as all of these. Statements that differ only in their actions or resources become one.
+pub fn merge(policies: &[Value]) -> Value {
+    let mut statements =
+        Vec::from_iter(policies.iter().filter_map(|policy| policy.get("Statement")?.as_array()).flatten().cloned());
+    statements.iter_mut().filter_map(Value::as_object_mut).for_each(|fields| drop(fields.shift_remove("Sid")));
+    document(unite(unite(statements, "Action"), "Resource"))
+}
+
+fn unite(statements: Vec<Value>, field: &str) -> Vec<Value> {
+    let mut united: Vec<(Value, Vec<Value>)> = vec![];
+    for mut rest in statements {
+        let values = match rest.get_mut(field).map(Value::take) {
+            Some(Value::Array(values)) => values,
+            other => Vec::from_iter(other),
+        };
+        match united.iter_mut().find(|(known, _)| *known == rest) {
+            Some((_, known)) => known.extend(values),
+            None => united.push((rest, values)),
+        }
+    }
+    let each = united.into_iter().map(|(mut statement, mut values)| {
+        values.sort_by_key(Value::to_string);
+        values.dedup();
+        if let Some(place) = statement.get_mut(field) {
+            *place = if let [only] = values.as_slice() { only.clone() } else { values.into() };
+        }
+        statement
+    });
+    each.collect()
+}

@@ -36,6 +36,10 @@ fn build_arn(resource: &str) -> Value {
     json!({"Fn::Sub": format!("arn:${{AWS::Partition}}:iam::${{AWS::AccountId}}:{resource}")})
 }
 
+fn build_machine_role_arn(cluster: &Cluster, role: Role) -> Value {
+    build_arn(&format!("role{}{}", roles::path(cluster), roles::name(&cluster.name, cluster.region(), role)))
+}
+
 fn build_bucket_arn(resource: &str) -> Value {
     json!({"Fn::Sub": format!("arn:${{AWS::Partition}}:s3:::{resource}")})
 }
@@ -69,7 +73,8 @@ impl<'a> Stack<'a> {
         let mut stack = Self { cluster, trusted, resources: Map::new() };
         let operators = stack.add_role("operators", vec![by_people.clone()]);
         let repair = stack.add_role("repair", vec![by_people, by_ec2]);
-        stack.trusted.extend([operators, repair]);
+        let runner = cluster.runner.as_ref().map(|runner| build_machine_role_arn(cluster, runner.role));
+        stack.trusted.extend([operators, repair].into_iter().chain(runner));
         let profile = json!({"InstanceProfileName": name_role(&cluster.name, "repair"), "Path": stack.path(), "Roles": [{"Ref": "repair"}]});
         stack.resources.insert("repairProfile".into(), json!({"Type": "AWS::IAM::InstanceProfile", "Properties": profile}));
         stack
@@ -130,8 +135,7 @@ impl<'a> Stack<'a> {
                 json!({"ArnNotLike": {"aws:PrincipalArn": allowed}}),
             )
         };
-        let of_nodes = roles::name(&cluster.name, cluster.region(), Role::ControlPlane);
-        let with_nodes = [self.trusted.clone(), vec![build_arn(&format!("role{}{of_nodes}", roles::path(cluster)))]].concat();
+        let with_nodes = [self.trusted.clone(), vec![build_machine_role_arn(cluster, Role::ControlPlane)]].concat();
         let objects = build_bucket_arn(&format!("{name}/*"));
         let unconditional =
             json!({"Null": {"s3:if-match": "true", "s3:if-none-match": "true"}, "Bool": {"s3:ObjectCreationOperation": "true"}});

@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::isolation::{ec2_statements, exclude_other_clusters};
+use super::packing::merge;
+use super::reads::keep_repairs;
 use super::{balancer_policy, issuer_policy, leftovers_policy, names, role_statements, scaling_policy};
 use crate::cloud::calls::{self, Grant};
 use crate::cluster::authentication::login_audience;
-use crate::cluster::{Bucket, Cluster, Platform};
+use crate::cluster::{Bucket, Cluster, Platform, Role};
 use crate::desired::addons::external_dns;
 pub use crate::desired::boundary::MAX_SIZE;
 use crate::desired::dns::{is_zone_id, owned_names};
@@ -52,6 +54,28 @@ impl Needs<'_> {
         (self.has_roles() && is_generated).then(|| boundary::policy(self.cluster, self.state))
     }
 
+    /// What `repair` needs, as one policy. It names no KMS key, so it holds whichever key the state has.
+    pub fn build_runner_policy(&self) -> Value {
+        let bucket = self.state.map(|bucket| Bucket { kms_key: None, ..bucket.clone() });
+        let (existing, state) = (self.existing.clone(), bucket.as_ref());
+        let needs = Needs { state, existing, domains: vec![], lists_clusters: false, ..*self };
+        let mut policies = Vec::from_iter(keep_repairs(needs.policies()).into_iter().map(|(_, policy)| policy));
+        policies.extend(state.map(|Bucket { name, prefix, .. }| {
+            let places = json!([format!("arn:*:s3:::{name}"), format!("arn:*:s3:::{name}/{prefix}{}/*", self.cluster.name)]);
+            document(vec![boundary::allow_keys_of("Key", &places)])
+        }));
+        merge(&policies)
+    }
+
+    /// The boundary of the runner's role, if that is kubewright's.
+    pub fn build_runner_boundary(&self) -> Option<Value> {
+        (self.has_runner() && self.boundary().is_some()).then(|| self.build_runner_policy())
+    }
+
+    fn has_runner(&self) -> bool {
+        self.cluster.runner.is_some() || self.existing.keys().any(ResourceId::is_of_runner)
+    }
+
     fn has_roles(&self) -> bool {
         let has_role = |role| roles::is_wanted(self.cluster, role) || self.existing.contains_key(&ResourceId::IamRole(role));
         ROLES.into_iter().any(has_role) || self.has_pod_roles()
@@ -63,13 +87,13 @@ impl Needs<'_> {
 
     fn account_policies(&self) -> Vec<(&'static str, Value)> {
         let cluster = self.cluster;
-        let had_groups = self.existing.keys().any(|id| matches!(id, ResourceId::ScalingGroup(_) | ResourceId::LaunchTemplate(_)));
+        let had_groups = self.existing.keys().any(ResourceId::is_of_auto_scaling);
         let had_balancer = self.existing.contains_key(&ResourceId::TargetGroup);
         let mut all = vec![("cluster", document([ec2_statements(cluster), self.zone_statements()].concat()))];
         // Users run controllers of their own too, so any cluster may leave load balancers.
         all.push(("leftovers", self.leftovers_policy()));
         all.extend(self.has_roles().then(|| ("roles", self.roles_policy())));
-        all.extend((cluster.scales() || had_groups).then(|| ("scaling", scaling_policy(&cluster.name))));
+        all.extend((cluster.scales() || had_groups || self.has_runner()).then(|| ("scaling", scaling_policy(&cluster.name))));
         all.extend((cluster.api.load_balancer.is_some() || had_balancer).then(|| ("api", balancer_policy())));
         all.extend(
             cluster
@@ -117,7 +141,8 @@ impl Needs<'_> {
     /// Other clusters' roles may have no boundary, so they are neither changed nor passed.
     fn roles_policy(&self) -> Value {
         let cluster = self.cluster;
-        let of_machines = ROLES.map(|role| roles::name(&cluster.name, cluster.region(), role));
+        let own = ROLES.into_iter().filter(|role| *role != Role::Runner || self.has_runner());
+        let of_machines = Vec::from_iter(own.map(|role| roles::name(&cluster.name, cluster.region(), role)));
         let of_pods = self.has_pod_roles().then(|| format!("*.{:.20}-????????", cluster.name));
         let arns = |path: &str| {
             let of_roles = of_machines.iter().chain(&of_pods).map(|name| format!("arn:*:iam::*:role{path}{name}"));
@@ -128,7 +153,10 @@ impl Needs<'_> {
         let passed = of_machines.iter().map(|name| format!("arn:*:iam::*:role{path}{name}")).collect();
         let generated = boundary::arn(&cluster.name, "*", "*");
         let required = cluster.iam.permissions_boundary.as_ref().unwrap_or(&generated);
-        let mut statements = role_statements(&arns(path), passed, json!({"ArnLike": {"iam:PermissionsBoundary": required}}));
+        let is_generated = cluster.iam.permissions_boundary.is_none() || boundary::is_named_by(cluster);
+        let of_runner = (self.has_runner() && is_generated).then(|| format!("{required}{}", boundary::OF_RUNNER));
+        let allowed = of_runner.as_ref().map_or(json!(required), |of_runner| json!([required, of_runner]));
+        let mut statements = role_statements(&arns(path), passed, json!({"ArnLike": {"iam:PermissionsBoundary": allowed}}));
         // A delete whose answer was lost is repeated, and by then IAM no longer knows the path.
         statements.push(allow(
             "DeleteAgain",
@@ -137,7 +165,12 @@ impl Needs<'_> {
             None,
         ));
         let reads = vec![calls::GET_POLICY.name(), calls::advisory::GET_POLICY_VERSION.name()];
-        statements.push(allow("FindBoundary", reads, json!(BTreeSet::from([&generated, required])), None));
+        statements.push(allow(
+            "FindBoundary",
+            reads,
+            json!(BTreeSet::from_iter([&generated, required].into_iter().chain(&of_runner))),
+            None,
+        ));
         document(statements)
     }
 

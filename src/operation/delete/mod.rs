@@ -279,8 +279,9 @@ async fn locked(
             .update(Box::new(move |state| state.leftovers = proven))
             .await
             .map_err(|error| OperationError::Unsettled(Failure::Record(error)))?;
-        let is_first =
-            |of: &ResourceId| matches!(of, ResourceId::Records | ResourceId::Instance(_) | ResourceId::ScalingGroup(_));
+        let is_first = |of: &ResourceId| {
+            matches!(of, ResourceId::Records | ResourceId::Runner | ResourceId::Instance(_) | ResourceId::ScalingGroup(_))
+        };
         prepared.plan.actions.retain(|action| is_first(&action.resource));
         outcome = run.watched(apply::run(&prepared.plan, Arc::clone(&world), None, &observed)).await;
         if outcome.is_complete() && !outcome.stopped {
@@ -310,6 +311,7 @@ async fn locked(
     // Auto Scaling groups are listed only for a cluster that may have some.
     let groups = before.applied_model.iter().flat_map(|applied| &applied.groups).filter(|group| group.scaling().is_some());
     named.model.groups.extend(groups.cloned());
+    named.model.runner = named.model.runner.or_else(|| before.applied_model.as_ref()?.runner.clone());
     named.hosts = world.record.state().hosts.clone();
     let again = observe(opened.cloud.as_ref(), &Scope::Uid(opened.state.uid.clone()), &opened.zone, name, Some(&named)).await?;
     // With the record as it was: by it, copies of what is gone now are known not to be the cluster's.

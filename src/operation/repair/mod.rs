@@ -66,8 +66,30 @@ impl RepairReport {
         };
     }
 
+    /// Why the run has failed, or what it has left to a person.
+    pub fn find_problem(&self) -> Option<String> {
+        let left = self.left.iter().find_map(|finding| match &finding.verdict {
+            Verdict::Leave { because, .. } => Some(format!("{} is not repaired: {because}", finding.slot)),
+            _ => None,
+        });
+        left.or_else(|| self.control_plane.clone().filter(|_| self.done.is_empty() && self.left.is_empty()))
+    }
+
     pub fn has_actions(&self) -> bool {
         self.left.iter().any(is_action)
+    }
+}
+
+impl Verdict {
+    /// The word for a machine on which this was carried out.
+    pub fn name_done(&self) -> &'static str {
+        match self {
+            Self::Reboot => "Rebooted",
+            Self::Start => "Started",
+            Self::Uncordon => "Uncordoned",
+            Self::Restore { .. } => "Restored from etcd's volume",
+            _ => "Replaced",
+        }
     }
 }
 

@@ -140,7 +140,7 @@ pub async fn instances(env: &Env, name: Option<&str>) -> Result<Vec<InstanceRow>
                 group: tag(tags::GROUP),
                 role: tag("kubewright.io/role"),
                 node: match (tag("kubewright.io/role").as_str(), node.map(|node| node.phase)) {
-                    ("bastion", _) => "",
+                    ("bastion" | "runner", _) => "",
                     (_, None) => phases.get(instance.id.as_str()).copied().unwrap_or_default(),
                     (_, Some(NodePhase::Created)) => "created",
                     (_, Some(NodePhase::Prepared)) => "prepared",

@@ -15,6 +15,7 @@ use crate::observe::images;
 use crate::observe::scaling::failed_launches;
 use crate::observed::{Observed, ScalingGroup};
 use crate::operation::etcd::newest;
+use crate::operation::runner::{RunnerStatus, check_runner};
 use crate::operation::show::outdated::{BRIEFLY, Lookup, look_up_patches};
 use crate::operation::validate::CertificateEnd;
 use crate::operation::validate::certificates::ends;
@@ -67,6 +68,8 @@ pub struct Status {
     /// Instances that `repair` has given up on.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub repairs_given_up: BTreeSet<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub runner: Option<RunnerStatus>,
     /// Operations that have begun, and limit which commands may run.
     pub unfinished: Vec<Unfinished>,
     pub lock: Option<LockSummary>,
@@ -207,6 +210,7 @@ pub async fn status(env: &Env, name: Option<&str>) -> Result<(Status, Option<Ope
             .filter(|failed| run.started.parse().is_ok_and(|started: Timestamp| started <= failed.ended));
         status.last_error = failed.and_then(|failed| Some(crate::clean::line(failed.errors.first()?)));
     }
+    status.runner = check_runner(env, &held.state, prepared.as_ref().map(|seen| seen.observed.runners.as_slice())).await;
     status.store_warnings = env.objects.describe(&held.state.cluster).warnings;
     Ok((status, failure))
 }
@@ -273,6 +277,7 @@ fn of_state(state: &State, location: String, lock: Option<LockStatus>, pending: 
         stopped: state.stopped,
         trial: state.open_trial().cloned(),
         repairs_given_up: state.repairs.given_up.clone(),
+        runner: None,
         unfinished: vec![],
         lock: lock.map(|lock| LockSummary {
             stale: lock.stale || lock.gone,

@@ -12,6 +12,7 @@ use crate::desired::{ResourceId, tags};
 use crate::observe::account;
 use crate::observed::Instance;
 use crate::operation::OpenStore;
+use crate::operation::runner::stop_runner;
 use crate::recorded::State;
 use crate::run::keys::read_intact_pki;
 use crate::run::{Env, OperationError};
@@ -32,6 +33,8 @@ pub async fn activate_copy(env: &Env, name: &str, yes: bool, open_store: &impl O
     let (activation, mut held) = prepare(env, name, open_store).await?;
     if yes {
         let store = env.store(name)?;
+        // The runner follows the original, which may return, and would then restore a second control plane.
+        stop_runner(env.cloud_of(&held.state).await?.as_ref(), &held.state).await?;
         // The write fails if a timer has replaced the copy since it was read.
         env.under_lock(&store, &CancellationToken::new(), async |_, _| Ok(store.save(&mut held).await?)).await?;
     }

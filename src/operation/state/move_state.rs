@@ -30,7 +30,7 @@ pub struct Move {
     pub to: String,
     pub objects: usize,
     pub creates_bucket: bool,
-    /// Control-plane nodes write scheduled snapshots to the old bucket until the next update.
+    /// Scheduled snapshots and the runner use the old bucket until the next update.
     pub needs_update: bool,
     pub warnings: Vec<String>,
 }
@@ -105,13 +105,13 @@ impl Transfer {
         current.refuse_outdated(name).await?;
         let (model, bucket) = (&held.state.model, to.objects.bucket());
         let exists = self.check_target(&held.state).await?;
-        let needs_update = model.schedule.as_ref().is_some_and(|schedule| schedule.to.is_none());
-        if needs_update && bucket.is_none() {
-            let next = format!(
-                "name a bucket with --to; or first:  {}",
-                Suggest::Update.of(name).option("--unset", "etcd.snapshot_every").yes()
-            );
-            return refuse("etcd.snapshot_every needs the state in a bucket", next);
+        let has_snapshots = model.schedule.as_ref().is_some_and(|schedule| schedule.to.is_none());
+        let keys = [has_snapshots.then_some("etcd.snapshot_every"), model.runner.as_ref().map(|_| "repair.runner")];
+        let keys = Vec::from_iter(keys.into_iter().flatten());
+        let needs_update = !keys.is_empty();
+        if let Some(key) = keys.first().filter(|_| bucket.is_none()) {
+            let next = format!("name a bucket with --to; or first:  {}", Suggest::Update.of(name).each("--unset", &keys).yes());
+            return refuse(format!("{key} needs the state in a bucket"), next);
         }
         if exists && !is_copied {
             self.refuse_obstacle(&store, &held).await?;
@@ -119,6 +119,9 @@ impl Transfer {
         let mut warnings = Vec::from_iter(self.warn_of_encryption());
         if exists && to.objects.keeps_history().await == Some(false) && !create_bucket {
             warnings.push(format!("{new} keeps no versions: a damaged state could not be restored from it"));
+        }
+        if model.runner.is_some() {
+            warnings.push("the runner repairs nothing from the move until the next update has replaced it".into());
         }
         if !exists {
             warnings.push("S3 may miss objects of a new versioned bucket for 15 minutes; wait that long after the move".into());

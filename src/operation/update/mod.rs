@@ -23,8 +23,10 @@ use crate::observe::updates;
 use crate::operation::etcd::{Next, majority, recovery, saving_nodes};
 use crate::operation::roll::forecast::{Drained, warn_of_drains};
 use crate::operation::roll::{End, Rolled, replace_dead};
+use crate::operation::runner;
 use crate::operation::update::planning::{NO_UID, Prepared, Purpose, make_plan, refuse_early};
 use crate::operation::update::request::UpdateRequest;
+use crate::plan::runner::stores_program;
 use crate::plan::{ActionKind, Blocker, PHASES};
 use crate::recorded::{EtcdSource, NodePhase, State};
 use crate::run::keys::{NewCluster, create_pki, refuse_other_cas, require_pki};
@@ -159,7 +161,16 @@ async fn locked(
             create_pki(env, &opened.store, run.lock, own, new).await?;
         }
     }
+    // A runner that exists has to read the state that is written next. A first program follows the state, which accounts for it.
+    let (stores_program, has_runner) = (stores_program(&prepared.plan), prepared.state.runner_key.is_some());
+    if stores_program && has_runner {
+        Box::pin(runner::store_program(&run, &opened.store)).await?;
+    }
     let recorder = register(&run, &opened, &prepared, request, recorder).await?;
+    Box::pin(runner::provide(&run, &opened.store, &recorder)).await?;
+    if stores_program && !has_runner {
+        Box::pin(runner::store_program(&run, &opened.store)).await?;
+    }
     let mut outcome = Box::pin(carry_out(&run, &opened, &recorder, &prepared)).await?;
     let mut rolled = None;
     if outcome.is_complete() && !outcome.stopped && !prepared.plan.dead.is_empty() {

@@ -72,7 +72,8 @@ fn can_break(drift: &Drift) -> bool {
         | ResourceId::ScalingGroup(_)
         | ResourceId::LaunchTemplate(_)
         | ResourceId::KeyPair => true,
-        _ => false,
+        // The cluster works without its runner.
+        ref other => other.is_of_runner(),
     };
     drift.action.is_some() && !is_checked && !drift.attribute.starts_with("tag ") && drift.is != "there"
 }

@@ -173,6 +173,8 @@ async fn look(env: &Env, name: Option<&str>, network: bool) -> Result<Validation
     observed.instances.extend(scaled);
     let site = Examination { env, state: &state, observed: &observed, live, cloud };
     let mut validation = rules::diagnose(&Box::pin(site.gather()).await?);
+    let runner = super::runner::check_runner(env, &state, Some(&observed.runners)).await.filter(|one| one.needs_attention());
+    validation.warnings.extend(runner.map(|runner| format!("the runner {}", runner.detail)));
     if validation.is_unknown {
         return Ok(validation);
     }

@@ -16,7 +16,7 @@ use crate::plan::{ActionId, ActionKind};
 pub fn group_tags(builder: &Builder<'_>, resource: &ResourceId) -> Tags {
     let key = crate::desired::tags::of_kubernetes(&builder.input.cluster.name);
     match resource {
-        ResourceId::SecurityGroup(Role::Bastion) => builder.tags(resource, &[]),
+        ResourceId::SecurityGroup(Role::Bastion | Role::Runner) => builder.tags(resource, &[]),
         _ => builder.tags(resource, &[(&key, "owned")]),
     }
 }

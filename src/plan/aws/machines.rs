@@ -236,6 +236,7 @@ fn create_instance(builder: &mut Builder<'_>, machine: &Machine, after: Vec<Acti
         ipv6_address: cluster.network.is_dual_stack(),
         key_name: key_name(&cluster.name, builder.input.uid),
         user_data: builder.input.user_data.get(&group.name).cloned().unwrap_or_default(),
+        runner_key: cluster.runner.as_ref().map(|_| Ref::RunnerKey),
         root_device: image.root_device,
         volume_gib: launch.volume.size_gib,
         volume_kind: launch.volume.kind.clone(),

@@ -15,6 +15,7 @@ pub mod new_subnets;
 pub(crate) mod pod_roles;
 pub(crate) mod retag;
 pub(crate) mod roles;
+pub mod runner;
 pub mod scaling;
 pub(crate) mod vpc_dns;
 pub mod zone;

@@ -84,7 +84,7 @@ pub fn existing(builder: &mut Builder<'_>) {
         let calls = attached.chain([id]).flat_map(|id| calls(builder, resource, id, missing.clone(), surplus.clone())).collect();
         if missing.contains_key(tags::CLUSTER_UID)
             && !limits_characters(resource)
-            && !matches!(resource, ResourceId::ScalingGroup(_))
+            && !matches!(resource, ResourceId::ScalingGroup(_) | ResourceId::Runner)
         {
             warnings.push(warn_of_lost_tag(&builder.plan.region, resource, id, &missing));
         }
@@ -163,7 +163,9 @@ fn calls(builder: &Builder<'_>, resource: &ResourceId, id: &str, tags: Tags, key
         ResourceId::LoadBalancer | ResourceId::TargetGroup => {
             [Elb::Untag { resource: this(), keys }, Elb::Tag { resource: this(), tags }].map(|edit| Change::Elb { edit })
         }
-        ResourceId::ScalingGroup(_) => [Asg::Untag(keys), Asg::Tag(tags)].map(|edit| Change::Asg { name: id.to_owned(), edit }),
+        ResourceId::ScalingGroup(_) | ResourceId::Runner => {
+            [Asg::Untag(keys), Asg::Tag(tags)].map(|edit| Change::Asg { name: id.to_owned(), edit })
+        }
         _ => [Change::DeleteTags { resource: this(), keys }, Change::CreateTags { resource: this(), tags }],
     };
     changes.into_iter().zip(needed).filter(|(_, needed)| *needed).map(|(change, _)| Call::Change(change)).collect()

@@ -32,6 +32,11 @@ pub fn name_of(builder: &Builder<'_>, resource: &ResourceId) -> String {
 fn permissions(builder: &Builder<'_>, cluster: &Cluster, resource: &ResourceId) -> Permissions {
     let (partition, account) = (&builder.input.recorded.partition, &builder.input.recorded.account);
     match resource {
+        ResourceId::IamRole(Role::Runner) => Permissions {
+            trust: roles::trust(partition),
+            policy: builder.input.findings.runner.as_ref().map(|runner| runner.policy.clone()),
+            managed: vec![],
+        },
         ResourceId::IamRole(role) => Permissions {
             trust: roles::trust(partition),
             policy: roles::policy(cluster, *role, builder.input.uid, partition),
@@ -140,7 +145,7 @@ pub(crate) fn new_role(builder: &mut Builder<'_>, resource: ResourceId, after: V
         let next = format!("check who owns it, and delete it:  aws iam get-role --role-name {name}");
         builder.error(format!("IAM role {name} exists and is not this cluster's"), next);
     }
-    let (trust, boundary) = (permissions(builder, cluster, &resource).trust, cluster.iam.permissions_boundary.clone());
+    let (trust, boundary) = (permissions(builder, cluster, &resource).trust, boundary::choose(cluster, &resource));
     let empty = IamRole { trust: trust.clone(), boundary: boundary.clone(), ..IamRole::default() };
     let path = builder.input.cluster.iam.role_path.clone();
     let mut all = vec![Iam::CreateRole { trust, boundary, path, tags: tags::for_iam(&builder.tags(&resource, &[])) }];
@@ -153,7 +158,7 @@ pub(crate) fn new_role(builder: &mut Builder<'_>, resource: ResourceId, after: V
 fn edits(builder: &Builder<'_>, cluster: &Cluster, role: &ResourceId, have: &IamRole) -> Vec<Iam> {
     let Permissions { trust, policy, managed } = permissions(builder, cluster, role);
     let mut all = vec![];
-    all.extend(cluster.iam.permissions_boundary.clone().filter(|arn| have.boundary.as_ref() != Some(arn)).map(Iam::SetBoundary));
+    all.extend(boundary::choose(cluster, role).filter(|arn| have.boundary.as_ref() != Some(arn)).map(Iam::SetBoundary));
     all.extend((have.trust != trust).then_some(Iam::SetTrust(trust)));
     if have.policy != policy {
         all.push(policy.map_or_else(|| Iam::DeletePolicy(POLICY.into()), Iam::PutPolicy));
@@ -181,7 +186,7 @@ fn line(edit: &Iam) -> Option<String> {
         Iam::PutPolicy(policy) => {
             let statements = policy.get("Statement").and_then(Value::as_array).into_iter().flatten();
             let names: Vec<&str> = statements.filter_map(|statement| statement.get("Sid")?.as_str()).collect();
-            format!("+ inline policy: {}", names.join(", "))
+            if names.is_empty() { "+ inline policy".into() } else { format!("+ inline policy: {}", names.join(", ")) }
         }
         Iam::DeletePolicy(_) => "- inline policy".into(),
         Iam::Attach(arn) => format!("+ policy {}", short(arn)),
@@ -215,10 +220,16 @@ pub(crate) fn follow(builder: &mut Builder<'_>, resource: ResourceId, after: Vec
             crate::desired::tags::of_kubernetes(&builder.input.cluster.name)
         ));
     }
+    // The runner's policy also follows the release and the state's location, so a difference may be nobody's edit.
     let by_hand = !is_older
+        && !resource.is_of_runner()
         && builder.was_finished(&resource)
         && builder.applied().into_iter().all(|spec| edits(builder, spec, role, have) == all);
-    let why = if is_older { "an earlier version wrote its policy" } else { BY_SPEC };
+    let why = match (is_older, resource.is_of_runner()) {
+        (true, _) => "an earlier version wrote its policy",
+        (false, true) => "`repair` needs other permissions",
+        (false, false) => BY_SPEC,
+    };
     let (details, reason) = (all.iter().filter_map(line).collect(), if by_hand { BY_HAND } else { why });
     let mut action =
         Action { details, after, ..update(ActionKind::Permissions, resource.clone(), calls(&have.name, all), reason.into()) };

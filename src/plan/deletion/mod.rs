@@ -46,9 +46,10 @@ impl Doomed {
     /// (cluster-api-provider-aws#1846, kops#9578) shows what happens in another order.
     fn rank(&self) -> u8 {
         match self.resource {
-            ResourceId::Records => 0,
+            // The runner goes before any machine that it would replace.
+            ResourceId::Records | ResourceId::Runner => 0,
             ResourceId::Instance(_) | ResourceId::LoadBalancer | ResourceId::ScalingGroup(_) => 1,
-            ResourceId::LaunchTemplate(_) | ResourceId::ExternalRecords(_) => 2,
+            ResourceId::LaunchTemplate(_) | ResourceId::RunnerTemplate(_) | ResourceId::ExternalRecords(_) => 2,
             ResourceId::NatGateway(_) | ResourceId::InstanceProfile(_) | ResourceId::TargetGroup | ResourceId::Leftover(..) => 2,
             ResourceId::NatAddress(_) | ResourceId::PublicRouteTable | ResourceId::PrivateRouteTable(_) => 3,
             ResourceId::KeyPair | ResourceId::IamRole(_) | ResourceId::PodRole(_) | ResourceId::OidcProvider(_) => 3,
@@ -100,7 +101,8 @@ pub fn delete(cluster: &str, uid: &str, region: &str, recorded: &State, observed
 pub fn going(uid: &str, recorded: &State, observed: &Observed) -> (Option<String>, BTreeSet<String>) {
     let found = Found::by_tags(observed, uid, recorded);
     let ending = leaving(observed, uid).into_iter().map(|doomed| doomed.id);
-    let groups = observed.scaling_groups.iter().filter(|group| !found.strangers.contains(&group.name.as_str()));
+    let groups =
+        observed.scaling_groups.iter().chain(&observed.runners).filter(|group| !found.strangers.contains(&group.name.as_str()));
     let members = groups.flat_map(|group| &group.members).map(|member| member.id.clone());
     let ids = found.all().into_iter().map(|(_, id, ..)| id.to_owned()).chain(ending).chain(members).collect();
     (found.id(&ResourceId::Vpc).map(str::to_owned), ids)
@@ -112,7 +114,12 @@ fn leaving(observed: &Observed, uid: &str) -> Vec<Doomed> {
     let gateways = observed.nat_gateways.iter().filter(|gateway| gateway.state == "deleting");
     let all =
         instances.map(|instance| (&instance.id, &instance.tags)).chain(gateways.map(|gateway| (&gateway.id, &gateway.tags)));
-    let groups = observed.scaling_groups.iter().filter(|group| group.is_deleting).map(|group| (&group.name, &group.tags));
+    let groups = observed
+        .scaling_groups
+        .iter()
+        .chain(&observed.runners)
+        .filter(|group| group.is_deleting)
+        .map(|group| (&group.name, &group.tags));
     all.chain(groups)
         .filter(|(_, object_tags)| object_tags.get(tags::CLUSTER_UID).is_some_and(|of| of == uid))
         .filter_map(|(id, object_tags)| {
@@ -229,8 +236,12 @@ fn calls(doomed: &Doomed, found: &Found<'_>) -> Vec<Call> {
         ResourceId::NatGateway(_) => {
             vec![Call::Change(Change::DeleteNatGateway { gateway: this() }), Call::Wait(Until::NatDeleted, this())]
         }
-        ResourceId::ScalingGroup(_) => scaling::leaving::deletion(&doomed.id).into_iter().skip(doomed.leaving.into()).collect(),
-        ResourceId::LaunchTemplate(name) => vec![scaling::call(name, Asg::DeleteTemplate(this()))],
+        ResourceId::ScalingGroup(_) | ResourceId::Runner => {
+            scaling::leaving::deletion(&doomed.id).into_iter().skip(doomed.leaving.into()).collect()
+        }
+        ResourceId::LaunchTemplate(name) | ResourceId::RunnerTemplate(name) => {
+            vec![scaling::call(name, Asg::DeleteTemplate(this()))]
+        }
         ResourceId::NatAddress(_) => vec![Call::Change(Change::ReleaseAddress { allocation: this() })],
         ResourceId::PublicRouteTable | ResourceId::PrivateRouteTable(_) => {
             let tables = found.route_tables.get(&doomed.resource).into_iter().flatten();

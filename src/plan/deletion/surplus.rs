@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{Doomed, actions, leaving};
 use crate::desired::{ResourceId, Slot, pod_roles};
-use crate::plan::aws::{balancer, firewall, roles, scaling};
+use crate::plan::aws::{balancer, firewall, roles, runner, scaling};
 use crate::plan::builder::Builder;
 use crate::plan::nodes::departures::{self, Departure};
 use crate::plan::nodes::leaving::release_id;
@@ -29,6 +29,8 @@ pub fn surplus(builder: &mut Builder<'_>) {
             // Its machines are drained first, by actions of their own.
             ResourceId::ScalingGroup(_) => true,
             ResourceId::LaunchTemplate(name) => scaling::wants_template(builder, name),
+            ResourceId::Runner => builder.input.cluster.runner.is_some(),
+            ResourceId::RunnerTemplate(_) => runner::wants_template(builder, resource),
             other => wanted.contains(other),
         };
         if stays && !twin {
@@ -95,9 +97,12 @@ pub fn surplus(builder: &mut Builder<'_>) {
         // What stays lets go of it first.
         match action.resource {
             ResourceId::PodRole(_) => action.after.extend(addons::ids(&builder.plan)),
+            ResourceId::RunnerTemplate(_) => action.after.extend(runner::list_changes()),
             ResourceId::NatGateway(_) => action.after.extend(tables.clone()),
             ResourceId::SecurityGroup(_) => action.after.extend(rules.clone()),
-            ResourceId::Subnet(..) => action.after.extend(balancer::ready().into_iter().chain(builder.members.clone())),
+            ResourceId::Subnet(..) => {
+                action.after.extend(balancer::ready().into_iter().chain(builder.members.clone()).chain(runner::list_changes()))
+            }
             // Connections may lead through it until the last machine is done.
             ResourceId::Instance(_) if bastions.contains(&action.resource) => action.after.extend(node_work.clone()),
             ResourceId::LoadBalancer => {

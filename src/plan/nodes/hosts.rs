@@ -185,7 +185,7 @@ fn unreset(slot: &str, known: &KnownHost, is_taken: bool) -> Option<Blocker> {
     let whose = match known.role {
         Role::ControlPlane => "the cluster's keys, binaries, pods, and any data of etcd",
         Role::Etcd => "etcd's key and data, and binaries",
-        Role::Node | Role::Bastion => "its kubelet's key, binaries, pods and their data",
+        Role::Node | Role::Bastion | Role::Runner => "its kubelet's key, binaries, pods and their data",
     };
     let next = remedy::reset(&known.host.way(), &known.host.name, &Fact::Known(is_taken))?;
     Some(Blocker { kind: "host".into(), id: slot.into(), whose: whose.into(), next })

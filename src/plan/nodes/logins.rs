@@ -9,11 +9,12 @@ use crate::task::NodeTask;
 /// Every machine that stays gets the spec's keys. New machines are launched with them.
 pub fn authorize(builder: &mut Builder<'_>) {
     let (cluster, state) = (builder.input.cluster, builder.input.recorded);
-    let details = differences(builder);
+    let (differences, of_runner) = (differences(builder), describe_runner_key(builder));
+    let details = [differences.clone(), Vec::from_iter(of_runner.map(String::from))].concat();
     for machine in &builder.desired.machines {
         let slot = &machine.name;
         let node = state.nodes.get(slot).filter(|node| builder.found.id(&machine.id) == Some(&node.instance));
-        if node.is_some_and(|node| state.has_other_keys(node, cluster)) && !builder.is_dead(slot) {
+        if node.is_some_and(|node| of_runner.is_some() || state.has_other_keys(node, cluster)) && !builder.is_dead(slot) {
             let after = vec![task_id(NodeTask::Prepare, slot)];
             builder.add(Action {
                 details: details.clone(),
@@ -23,7 +24,7 @@ pub fn authorize(builder: &mut Builder<'_>) {
         }
     }
     let scaled = Vec::from_iter(cluster.scaled().map(|(group, ..)| group.name.as_str())).join(", ");
-    if !scaled.is_empty() && details.iter().any(|line| line.starts_with('-')) {
+    if !scaled.is_empty() && differences.iter().any(|line| line.starts_with('-')) {
         builder
             .plan
             .warnings
@@ -35,6 +36,15 @@ pub fn authorize(builder: &mut Builder<'_>) {
             .plan
             .warnings
             .push(format!("the hosts still accept the old key {old}; remove it from their ~/.ssh/authorized_keys"));
+    }
+}
+
+/// `None`: the runner's key stays as it is.
+fn describe_runner_key(builder: &Builder<'_>) -> Option<&'static str> {
+    match (&builder.input.findings.runner, &builder.input.cluster.runner) {
+        (Some(runner), _) => (!runner.has_key).then_some("+ key of the runner"),
+        (None, Some(_)) => None,
+        (None, None) => builder.input.recorded.runner_key.as_ref().map(|_| "- key of the runner"),
     }
 }
 

@@ -220,7 +220,7 @@ pub(crate) fn prepare(builder: &mut Builder<'_>, is_for: fn(Role) -> bool) {
         // A machine that has not joined is prepared again, although it may have been before: the packages' source may hold something
         // else by now, which a join needs. Where nothing differs this is one question to the machine.
         let enough = match machine.role {
-            Role::Bastion => NodePhase::Prepared,
+            Role::Bastion | Role::Runner => NodePhase::Prepared,
             Role::ControlPlane => NodePhase::Serving,
             Role::Node | Role::Etcd => NodePhase::Joined,
         };

@@ -47,6 +47,7 @@ pub fn refuse_changes(builder: &mut Builder<'_>) {
         extras: _,
         proxy: _,
         cilium: _,
+        runner: _,
     } = previous;
     // It needs no action, so nothing else in the plan would show it.
     if *prevent_destroy && !cluster.prevent_destroy {

@@ -96,8 +96,10 @@ fn labels(cluster: &Cluster, group: &InstanceGroup) -> Value {
 fn data(fleet: &Fleet, group: &InstanceGroup) -> Result<Value, String> {
     let cluster = &fleet.cluster;
     let [instance, private_address, zone] = ["instance", "address", "zone"].map(|hole| format!("<kubewright:{hole}>"));
-    let machine =
-        Machine { group: group.name.clone(), node: instance.clone(), instance, zone, private_address, ..Machine::default() };
+    // The fleet of a digest has no machine, so the key is empty there.
+    let find_key = |_| fleet.machines.values().find_map(|machine| machine.runner_key.clone()).unwrap_or_default();
+    let (node, runner_key) = (instance.clone(), cluster.runner.as_ref().map(find_key));
+    let machine = Machine { group: group.name.clone(), node, instance, zone, private_address, runner_key, ..Machine::default() };
     let place = Place { cluster, group, machine: &machine };
     let mut join = List(steps_of(NodeTask::Prepare, fleet, place, None)?);
     let baked = baked(&join.0);

@@ -17,7 +17,7 @@ use crate::recipe::steps::{List, MINUTE, Work, body, files};
 use crate::secret::Secret;
 
 const LIBRARY: &str = "/usr/local/lib/kubewright";
-pub(super) const DIRECTORY: &str = "/usr/local/lib/kubewright/scaling";
+pub(in crate::recipe) const DIRECTORY: &str = "/usr/local/lib/kubewright/scaling";
 
 macro_rules! program {
     ($name:literal) => {
@@ -59,7 +59,7 @@ fn strip_comments(program: &str) -> String {
 }
 
 /// cloud-init's encoding `gz+b64`.
-fn pack(bytes: &[u8]) -> Result<String, String> {
+pub(in crate::recipe) fn pack(bytes: &[u8]) -> Result<String, String> {
     let mut gzip = GzEncoder::new(vec![], flate2::Compression::best());
     let compressed = gzip.write_all(bytes).and_then(|()| gzip.finish()).map_err(|error| error.to_string())?;
     Ok(STANDARD.encode(compressed))

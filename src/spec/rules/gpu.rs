@@ -18,7 +18,7 @@ fn find_obstacle(group: &GroupKeys) -> Option<String> {
     let runs_workloads = match group.role.as_ref()?.value {
         Role::Node => true,
         Role::ControlPlane => group.run_workloads.as_ref()?.value,
-        Role::Etcd | Role::Bastion => false,
+        Role::Etcd | Role::Bastion | Role::Runner => false,
     };
     if !runs_workloads {
         return Some("`gpu` is for workers, or for groups with `run_workloads`".into());

@@ -175,6 +175,7 @@ pub const OTHERS: &[&str] = &[
     "etcd.events = { endpoints = ['https://events.example.com:2379'], ca = 'ca.crt' }",
     "etcd.snapshots_kept_for = '30d'",
     "etcd.snapshot_every = '1h'",
+    "repair = { runner = true, machine_type = 't3.small' }",
     "kubelet.maxPods = 60",
     "containerd.oom_score = -500",
     "@nodes.runtime = 'docker'; packages = { cri_dockerd_url = 'https://example.com/a.tgz', cri_dockerd_sha256 = 'SHA256' }",

@@ -26,6 +26,8 @@ pub fn keys(cluster: Cluster) -> BTreeSet<&'static str> {
         etcd_volume: _,
         // `workloads.rs` changes it, with a state in a bucket.
         schedule: _,
+        // `states/runner.rs` changes it, likewise.
+        runner: _,
         features: _,
         addons: _,
         iam: _,

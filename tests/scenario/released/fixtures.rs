@@ -128,7 +128,7 @@ async fn join(world: &World, pki: Pki) {
     machines.sort_by_key(|(_, machine)| fleet.group_of(machine).unwrap().role != Role::Etcd);
     for (slot, machine) in machines {
         let task = match fleet.group_of(machine).unwrap().role {
-            Role::Bastion => continue,
+            Role::Bastion | Role::Runner => continue,
             Role::Etcd => NodeTask::InitEtcd,
             Role::Node => NodeTask::JoinWorker,
             Role::ControlPlane if planes == 0 => NodeTask::Init,

@@ -24,8 +24,10 @@ pub(super) fn build(
     let named = args.role.iter().filter(|name| !(args.prepare_account && name.starts_with("AWSReservedSSO_")));
     let roles = Vec::from_iter(named.map(|name| json!(name)).chain(created));
     for (kind, policy) in policies {
-        let (users, roles) = if *kind == BOUNDARY { Default::default() } else { (args.user.as_slice(), roles.as_slice()) };
-        resources.insert((*kind).into(), build_policy(&format!("{owner}-{kind}"), policy, users, roles));
+        let (users, roles) =
+            if kind.starts_with(BOUNDARY) { Default::default() } else { (args.user.as_slice(), roles.as_slice()) };
+        // A logical id has only letters and digits.
+        resources.insert(kind.replace('-', ""), build_policy(&format!("{owner}-{kind}"), policy, users, roles));
     }
     Ok(
         json!({"AWSTemplateFormatVersion": "2010-09-09", "Description": format!("kubewright for {owner}"), "Resources": resources}),

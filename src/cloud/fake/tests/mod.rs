@@ -48,6 +48,7 @@ fn machine(subnet: &str, group: &str) -> RunInstance {
         instance_profile: None,
         metadata_hop_limit: 1,
         source_dest_check: true,
+        runner_key: None,
         spot: false,
         tags: owned(),
     }

@@ -118,7 +118,11 @@ async fn settled(env: &Env, cloud: &dyn Cloud, cluster: &Cluster) -> Result<Obse
     let recordable = |observed: &Observed| {
         let mut observed = observed.clone();
         observed.instances.retain(|one| one.tags.contains_key(tags::CLUSTER_UID));
-        observed.scaling_groups.iter_mut().for_each(|group| (group.desired, group.members) = Default::default());
+        observed
+            .scaling_groups
+            .iter_mut()
+            .chain(&mut observed.runners)
+            .for_each(|group| (group.desired, group.members) = Default::default());
         observed
     };
     // An account that keeps changing is taken as it was last. The next update adopts what is missing.

@@ -76,6 +76,8 @@ pub(super) async fn gather(
         newest_snapshot: None,
         snapshot_verdict: None,
         has_lost_quorum: false,
+        lacks_runner_bucket: false,
+        runner: None,
         oversized_user_data: vec![],
         host_errors,
         unreadable_bundle: match &cluster.packages {

@@ -14,6 +14,7 @@ use crate::digest::sha256;
 use crate::observe::hosts::{HostReport, gather_facts};
 use crate::observe::{api, scaling};
 use crate::observed::{Account, Observed};
+use crate::operation::runner;
 use crate::operation::state::history;
 use crate::operation::update::request::{Premise, UpdateRequest, refuse_overtaken};
 use crate::operation::update::saved::settled;
@@ -28,7 +29,7 @@ use crate::run::control_plane::has_registered_version;
 use crate::run::here::anywhere;
 use crate::run::keys::{KEYS, NewCluster, explain_missing_keys, require_pki};
 use crate::run::opened::Opened;
-use crate::run::{Env, OperationError, SpecFile};
+use crate::run::{CommandKind, Env, OperationError, SpecFile};
 use crate::spec::line_of;
 use crate::store::{Held, StoreError};
 use crate::suggestion::Suggest;
@@ -227,6 +228,9 @@ pub(crate) async fn make_plan(
     let user_data = user_data_of(cluster)?;
     let mut findings = findings::gather(env, opened, request, &state, &observed, errors, warnings).await?;
     findings.warnings.extend(newer);
+    let is_of_update = purpose != Purpose::Roll && env.kind != CommandKind::Repair;
+    findings.runner = Box::pin(runner::gather_findings(env, opened, (&state, &observed), is_of_update)).await?;
+    findings.lacks_runner_bucket = is_of_update && findings.state_bucket.is_none();
     if is_without_keys {
         findings.warnings.push(WITHOUT_KEYS.into());
     }

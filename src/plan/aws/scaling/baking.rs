@@ -60,6 +60,7 @@ pub fn launch(state: &State, resource: &ResourceId, name: &str, template: Templa
         instance_profile: Some(template.instance_profile),
         metadata_hop_limit: template.metadata_hop_limit,
         source_dest_check: true,
+        runner_key: None,
         spot: false,
         tags,
     };

@@ -8,7 +8,7 @@ use crate::plan::aws::retag::warn_of_lost_tag;
 use crate::plan::builder::{Builder, update};
 use crate::plan::drift::{BY_HAND, Drift};
 
-pub(super) fn list_tags(builder: &Builder<'_>, group: &str) -> Tags {
+pub(in crate::plan) fn list_tags(builder: &Builder<'_>, group: &str) -> Tags {
     let mut all = builder.live_tags.get(group).cloned().unwrap_or_default();
     all.remove(tags::CLUSTER_UID);
     all.insert(tags::SCALED_IN.into(), builder.input.uid.into());

@@ -9,7 +9,7 @@ pub(crate) mod profiles;
 mod refusals;
 mod renewal;
 pub mod strays;
-mod template;
+pub(super) mod template;
 
 use crate::change::{Asg, Change, GroupRequest, Ref, Tags};
 use crate::cluster::{Cluster, Federation, InstanceGroup, Launch, Role, Scaling};
@@ -102,8 +102,8 @@ fn plan_group(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch,
         after.extend(machines::before(builder, &subnet, Role::Node));
     }
     builder.plan.launches.entry(group.name.clone()).and_modify(|(_, into)| into.clone_from(&subnets));
-    let mut data =
-        GroupRequest { template: builder.id_of(&template.id()), subnets, scaling: Scaling { initial: None, ..scaling.clone() } };
+    let limits = Scaling { initial: None, ..scaling.clone() };
+    let mut data = GroupRequest { template: builder.id_of(&template.id()), subnets, scaling: limits, is_without_hooks: false };
     let interim_deletion = renewal::renew(builder, &template, &data, &after);
     if builder.has(&create_id(&template.id())) {
         after.push(create_id(&template.id()));

@@ -19,7 +19,11 @@ pub fn add(plan: &mut Plan, instances: &[Instance], templates: &[LaunchTemplate]
     let is_first = |action: &Action| {
         matches!(
             action.resource,
-            ResourceId::Records | ResourceId::Instance(_) | ResourceId::ScalingGroup(_) | ResourceId::LoadBalancer
+            ResourceId::Records
+                | ResourceId::Runner
+                | ResourceId::Instance(_)
+                | ResourceId::ScalingGroup(_)
+                | ResourceId::LoadBalancer
         )
     };
     // A delete terminates all machines in a round of its own, which does not have the load balancer.

@@ -83,7 +83,7 @@ pub(super) fn write(builder: &Builder<'_>, template: &Template, request: &Templa
 }
 
 /// All that a template holds, but for the ids that a first plan does not know.
-pub(super) fn content_digest(request: &TemplateRequest) -> String {
+pub(in crate::plan) fn content_digest(request: &TemplateRequest) -> String {
     let known = TemplateRequest { security_groups: vec![], ..request.clone() };
     digest(&serde_json::json!([TemplateRequest::REVISION, known]).to_string())
 }

@@ -41,7 +41,7 @@ fn count_surge(group: &InstanceGroup, size: u32) -> u32 {
     let surge = match group.role {
         Role::Node => resolve(size, group.rolling_update.max_surge, group.rolling_update.max_unavailable).0,
         Role::ControlPlane | Role::Etcd => 1,
-        Role::Bastion => 0,
+        Role::Bastion | Role::Runner => 0,
     };
     surge.min(size)
 }

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use super::{Finding, Pending, Subject};
-use crate::cluster::{Cluster, Scheme, SshAddress, Topology};
+use crate::cluster::{Cluster, Role, Scheme, SshAddress, Topology};
 use crate::desired::{ResourceId, boundary};
 use crate::observed::limits::InternetBlock;
 
@@ -29,7 +29,12 @@ pub(super) fn list_checks(subject: Subject<'_>) -> Pending<'_> {
     if let Some(arn) = &cluster.iam.permissions_boundary
         && (new_roles > 0 || !needs.is_empty())
     {
-        pending.push(("the permissions boundary", Box::pin(check_boundary(subject, arn, needs))));
+        pending.push(("the permissions boundary", Box::pin(check_boundary(subject, arn.clone(), needs))));
+    }
+    if let Some(arn) = boundary::choose(cluster, &ResourceId::Runner).filter(|_| boundary::is_named_by(cluster))
+        && subject.count_created(|resource| *resource == ResourceId::IamRole(Role::Runner)) > 0
+    {
+        pending.push(("the runner's permissions boundary", Box::pin(check_boundary(subject, arn, vec![]))));
     }
     pending
 }
@@ -105,9 +110,9 @@ fn list_new_needs(Subject { cluster, state, .. }: Subject<'_>) -> Vec<&str> {
     needs
 }
 
-async fn check_boundary(subject: Subject<'_>, arn: &str, mut needs: Vec<&str>) -> Finding {
+async fn check_boundary(subject: Subject<'_>, arn: String, mut needs: Vec<&str>) -> Finding {
     const DEPLOY: &str = "deploy what `export iam-policy` prints for this spec";
-    let Some(text) = subject.cloud.policy_text(arn).await? else {
+    let Some(text) = subject.cloud.policy_text(&arn).await? else {
         let fix = if boundary::is_named_by(subject.cluster) { DEPLOY } else { "correct iam.permissions_boundary" };
         return Ok(Some(format!("the permissions boundary {arn} does not exist; {fix}")));
     };
