@@ -4,6 +4,7 @@ pub mod denial;
 mod isolation;
 pub mod packing;
 pub mod reads;
+mod runner;
 pub mod stack;
 pub mod tailored;
 

@@ -177,7 +177,7 @@ fn every_verb_names_every_cluster() {
                 Suggest::Bake | Suggest::CreateGroup | Suggest::DeleteGroup | Suggest::DeleteInstance => {
                     verb.of(name).operand("nodes")
                 }
-                Suggest::EditGroup | Suggest::EtcdRestore | Suggest::Ssh => verb.of(name).operand("nodes"),
+                Suggest::EditGroup | Suggest::EtcdRestore | Suggest::Logs | Suggest::Ssh => verb.of(name).operand("nodes"),
                 Suggest::Scale => verb.of(name).operand("nodes").option("--count", 2),
                 Suggest::EtcdImport => verb.of(name).operand(STATE),
                 Suggest::StateCopy | Suggest::StateMove => verb.of(name).option("--to", STATE),

@@ -13,6 +13,9 @@ use crate::support::beside::{balanced, dual_stack, scaled, with_pod_roles};
 use crate::support::world::{NAME, PRIVATE, SMALL, World, ZONE, edit};
 
 const GROUPS: &str = "
+[repair]
+runner = true
+
 [[instance_group]]
 name = 'etcd'
 role = 'etcd'
@@ -74,7 +77,7 @@ async fn the_cluster_has_every_kind_and_recover_finds_each() {
     // Never recorded. `workloads` and `ingress` have what Kubernetes leaves, and the default group goes with the VPC.
     kinds.extend(["Leftover".into(), "ExternalRecords".into(), "DefaultSecurityGroup".into()]);
     assert_eq!(kinds, read_variants(include_str!("../../src/desired/id.rs"), "ResourceId"));
-    let roles = BTreeSet::from_iter(state.model.groups.iter().map(|group| format!("{:?}", group.role)));
+    let roles = BTreeSet::from_iter(state.model.launches().map(|(group, _)| format!("{:?}", group.role)));
     assert_eq!(roles, read_variants(include_str!("../../src/cluster/role.rs"), "Role"));
 
     lose(&world, "state.json").await;
@@ -118,12 +121,15 @@ async fn get_the_cost_and_a_restore_know_every_machine() {
     assert_eq!(billed(|item| *item == Item::LoadBalancer), recorded("api-load-balancer"));
 
     // The machines in memory list no Node of these.
-    let unrecorded = Vec::from_iter(ids.into_iter().filter(|id| state.nodes.values().all(|node| node.instance != *id)));
+    let nodes = machines.iter().filter(|one| one.tags["kubewright.io/role"] != "runner").map(|one| one.id.as_str());
+    let unrecorded = Vec::from_iter(nodes.filter(|id| state.nodes.values().all(|node| node.instance != *id)));
     let [reached, lost] = unrecorded[..] else { panic!("{unrecorded:?}") };
     world.nodes.inner.fail_etcd("etcd-register", lost, "no answer");
     let _ = world.enter("etcd snapshot").await.expect(0);
     let _ = world.enter("etcd restore latest --yes").await.expect(0).says(&[&format!("delete instance {lost}")]);
     assert!(world.nodes.inner.etcd_works().contains(&("etcd-register".into(), reached.into())));
+    let runner = machines.iter().find(|one| one.tags["kubewright.io/role"] == "runner").unwrap();
+    assert!(world.nodes.inner.etcd_works().iter().all(|(_, machine)| *machine != runner.id));
 }
 
 #[tokio::test(start_paused = true)]

@@ -70,7 +70,8 @@ async fn one_user_can_have_production_and_two_small_clusters() {
     let mut attached = 0;
     for cluster in [&format!("-f {production}"), "amber --zones us-east-1a", "jade --zones us-east-1a"] {
         let command = format!("export iam-policy {cluster} --state s3://acme/team -o json");
-        let count = export(&desk, &format!("{command} --user alice")).await.len() - 1;
+        let policies = export(&desk, &format!("{command} --user alice")).await;
+        let count = policies.into_iter().filter(|(kind, _)| !kind.starts_with("boundary")).count();
         let _ = desk.run(&format!("{command} --pack")).await.says(&[&format!("to attach: {count}."), "10 for a user"]);
         let _ = desk.run(&command).await.says(&["--pack makes fewer"]);
         attached += count;
@@ -87,6 +88,17 @@ async fn the_largest_template_can_be_deployed_without_a_bucket() {
         Desk::new().run(&format!("export iam-policy -f {production} --state s3://acme/team -o json {roles}")).await.expect(0);
     let indented = format!("{:#}", serde_json::from_str::<Value>(&ran.out).unwrap());
     assert!(ran.out.len() <= 51_200 && indented.len() > 51_200, "{} {}", ran.out.len(), indented.len());
+}
+
+#[tokio::test(start_paused = true)]
+async fn production_with_the_longest_name_fits_into_the_runners_role_and_boundary() {
+    let (desk, name) = (Desk::new(), format!("{}.k8s.example.com", "n".repeat(37)));
+    let file = desk.world.spec(&include_str!("../../clusters/production.toml").replace("prod.k8s.example.com", &name));
+    let _ = desk.run(&format!("export iam-policy -f {file} --state s3://{}/team -o json", "b".repeat(40))).await.expect(0);
+    let _ = desk.run(&format!("create cluster -f {file} --yes")).await.expect(0);
+    let role = desk.world.cloud.edit(|account| account.roles.values().find(|role| role.name.starts_with("runner")).cloned());
+    let size = role.unwrap().policy.unwrap().to_string().len();
+    assert!(size <= 10_240, "{size}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -192,7 +204,7 @@ async fn the_boundary_of_a_first_cluster_has_the_actions_of_features_that_come_l
         lists.map(|action| action.as_str().unwrap().to_owned()).collect()
     };
     let allowed = actions(boundary::policy(&kubewright::cluster::Cluster::unknown("dev"), None));
-    for action in roles::ROLES.into_iter().flat_map(|role| actions(roles::policy(&cluster, role, "uid", "aws").unwrap())) {
+    for action in roles::ROLES.into_iter().flat_map(|role| roles::policy(&cluster, role, "uid", "aws")).flat_map(actions) {
         let covers = |pattern: &String| pattern.strip_suffix('*').map_or(*pattern == action, |start| action.starts_with(start));
         assert!(allowed.iter().any(covers), "{action}");
     }

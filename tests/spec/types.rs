@@ -211,7 +211,7 @@ fn loader_and_schema_know_the_same_keys_at_every_level() {
             tables.push((full(&table, &key), inner));
         }
     }
-    assert_eq!(tables.len(), 48);
+    assert_eq!(tables.len(), 49);
     for (table, schema) in tables {
         let anchor = schema["properties"].as_object().unwrap().keys().find(|key| set(&table, key, "0").is_some()).unwrap();
         let (text, line) = set(&table, anchor, "0").unwrap();

@@ -36,9 +36,7 @@ fn join(host: &Value, kind: &str, guest: &Value) -> Value {
 }
 
 /// One short policy that allows the same as all of these. Statements that differ only in their actions or resources become one.
-pub fn merge(policies: &[Value]) -> Value {
-    let mut statements =
-        Vec::from_iter(policies.iter().filter_map(|policy| policy.get("Statement")?.as_array()).flatten().cloned());
+pub fn merge(mut statements: Vec<Value>) -> Value {
     statements.iter_mut().filter_map(Value::as_object_mut).for_each(|fields| drop(fields.shift_remove("Sid")));
     document(unite(unite(statements, "Action"), "Resource"))
 }

@@ -5,8 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::isolation::{ec2_statements, exclude_other_clusters};
-use super::packing::merge;
-use super::reads::keep_repairs;
 use super::{balancer_policy, issuer_policy, leftovers_policy, names, role_statements, scaling_policy};
 use crate::cloud::calls::{self, Grant};
 use crate::cluster::authentication::login_audience;
@@ -54,25 +52,7 @@ impl Needs<'_> {
         (self.has_roles() && is_generated).then(|| boundary::policy(self.cluster, self.state))
     }
 
-    /// What `repair` needs, as one policy. It names no KMS key, so it holds whichever key the state has.
-    pub fn build_runner_policy(&self) -> Value {
-        let bucket = self.state.map(|bucket| Bucket { kms_key: None, ..bucket.clone() });
-        let (existing, state) = (self.existing.clone(), bucket.as_ref());
-        let needs = Needs { state, existing, domains: vec![], lists_clusters: false, ..*self };
-        let mut policies = Vec::from_iter(keep_repairs(needs.policies()).into_iter().map(|(_, policy)| policy));
-        policies.extend(state.map(|Bucket { name, prefix, .. }| {
-            let places = json!([format!("arn:*:s3:::{name}"), format!("arn:*:s3:::{name}/{prefix}{}/*", self.cluster.name)]);
-            document(vec![boundary::allow_keys_of("Key", &places)])
-        }));
-        merge(&policies)
-    }
-
-    /// The boundary of the runner's role, if that is kubewright's.
-    pub fn build_runner_boundary(&self) -> Option<Value> {
-        (self.has_runner() && self.boundary().is_some()).then(|| self.build_runner_policy())
-    }
-
-    fn has_runner(&self) -> bool {
+    pub(super) fn has_runner(&self) -> bool {
         self.cluster.runner.is_some() || self.existing.keys().any(ResourceId::is_of_runner)
     }
 
