@@ -23,6 +23,8 @@ pub struct RunnerProgram {
 pub struct RunnerReport {
     pub ended: Timestamp,
     pub release: String,
+    /// Where the runner has found the state. A move takes the report along.
+    pub store: String,
     /// Why the run has failed, or what it has left to a person.
     pub problem: Option<String>,
     /// What the last run that has changed something did, and when it ended.

@@ -72,7 +72,7 @@ pub async fn repair_as_runner(
         // The state may have moved during the run.
         env.held(name).await?;
         let before = store.read_runner_report().await?.unwrap_or_default();
-        let report = build_report(&before, &result, env.clock.now());
+        let report = RunnerReport { store: store.location(), ..build_report(&before, &result, env.clock.now()) };
         let is_news = RunnerReport { ended: before.ended, ..report.clone() } != before;
         if is_news || report.ended.duration_since(before.ended).abs() >= HEARTBEAT {
             store.write_runner_report(&report).await?;
@@ -92,7 +92,7 @@ fn build_report(before: &RunnerReport, result: &Result<RepairReport, OperationEr
     let done =
         Vec::from_iter(done.map(|one| format!("{}: {} ({}) {}", one.verdict.name_done(), one.slot, one.instance, one.why)));
     let last_repair = (!done.is_empty()).then(|| (now, done.join("; "))).or_else(|| before.last_repair.clone());
-    RunnerReport { ended: now, release: env!("CARGO_PKG_VERSION").into(), problem, last_repair }
+    RunnerReport { ended: now, release: env!("CARGO_PKG_VERSION").into(), problem, last_repair, store: String::new() }
 }
 
 /// `None`: the cluster has no runner. `groups` is the runner's Auto Scaling group, if the account was read.
@@ -108,11 +108,13 @@ pub async fn check_runner(env: &Env, state: &State, groups: Option<&[ScalingGrou
 
 async fn read_status(env: &Env, state: &State, groups: Option<&[ScalingGroup]>) -> Result<RunnerStatus, OperationError> {
     let (store, now, name) = (env.store(&state.cluster)?, env.clock.now(), &state.cluster);
-    let (report, lock) = futures::try_join!(store.read_runner_report(), store.lock_status())?;
+    let (report, lock, objects) =
+        futures::try_join!(store.read_runner_report(), store.lock_status(), store.find_runner_objects())?;
     let report = report.map(neutralise);
     let is_repairing = lock.is_some_and(|lock| !lock.stale && lock.by.starts_with(&format!("{USER}@")));
     let launched = find_launch(state);
     let current = report.as_ref().filter(|report| Some(report.ended) >= launched && now.duration_since(report.ended) < SILENCE);
+    let has_moved = report.as_ref().is_some_and(|report| Some(report.ended) >= launched && report.store != store.location());
     let update = format!("`{}` restores it", Suggest::Update.of(name).yes());
     let logs = format!("`{}` says why", Suggest::Logs.of(name).operand(GROUP));
     let (condition, detail) = match current {
@@ -121,6 +123,10 @@ async fn read_status(env: &Env, state: &State, groups: Option<&[ScalingGroup]>) 
         _ if groups.is_some_and(|groups| groups.iter().all(|group| group.is_deleting || group.desired == 0)) => {
             (RunnerCondition::Silent, format!("has no Auto Scaling group that launches it; {update}"))
         }
+        _ if objects.program.is_none() || !objects.has_key => {
+            (RunnerCondition::Failing, format!("lacks its program or key in the store; {update}"))
+        }
+        _ if has_moved => (RunnerCondition::Silent, format!("follows the state's former place; {update}")),
         Some(RunnerReport { problem: Some(problem), .. }) => (RunnerCondition::Failing, format!("is failing: {problem}")),
         Some(report) => (RunnerCondition::Working, format!("works, with kubewright {}", report.release)),
         None if launched.is_some_and(|launched| now.duration_since(launched) < SILENCE) => {
@@ -130,13 +136,9 @@ async fn read_status(env: &Env, state: &State, groups: Option<&[ScalingGroup]>) 
             let since = report.as_ref().map(|report| report.ended).max(launched).map(|time| time.strftime(" since %F %H:%M UTC"));
             let failed = failed_launches(env.cloud_of(state).await?.as_ref(), groups.unwrap_or_default()).await?.pop();
             let has_machine = groups.is_none_or(|groups| groups.iter().any(|group| group.serving() > 0));
-            let objects = store.find_runner_objects().await?;
             let why = match failed {
                 Some((_, why)) => format!("its last launch failed: {why}"),
                 None if !has_machine => format!("it has no machine, and {update}"),
-                None if objects.program.is_none() || !objects.has_key => {
-                    format!("the store lacks its program or key, and {update}")
-                }
                 None => logs,
             };
             let since = since.map(|since| since.to_string()).unwrap_or_default();
@@ -153,7 +155,8 @@ fn find_launch(state: &State) -> Option<Timestamp> {
     created.into_iter().chain(started).filter_map(|time| time.parse().ok()).max()
 }
 
-fn neutralise(RunnerReport { ended, release, problem, last_repair }: RunnerReport) -> RunnerReport {
+fn neutralise(RunnerReport { ended, release, problem, last_repair, store }: RunnerReport) -> RunnerReport {
     let last_repair = last_repair.map(|(time, what)| (time, clean::line(&what)));
-    RunnerReport { ended, release: clean::line(&release), problem: problem.as_deref().map(clean::line), last_repair }
+    let (release, store) = (clean::line(&release), clean::line(&store));
+    RunnerReport { ended, release, problem: problem.as_deref().map(clean::line), last_repair, store }
 }

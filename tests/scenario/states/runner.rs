@@ -3,8 +3,10 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use kubewright::change::{Change, Ref};
 use kubewright::cli::outside::Outside;
 use kubewright::cloud::fake::Fault;
+use kubewright::store::memory::Fault as StoreFault;
 use kubewright::store::{Condition, Objects};
 use serde_json::{Value, json};
 
@@ -55,10 +57,7 @@ impl Team {
     fn lose_in(&self, bucket: &str, slot: &str) {
         let id = self.read_json_in(bucket, "state.json")["state"]["nodes"][slot]["instance"].as_str().unwrap().to_owned();
         self.world.nodes.inner.silence(&id);
-        self.world
-            .cloud
-            .plant(&kubewright::change::Change::TerminateInstance { instance: kubewright::change::Ref::Known(id) })
-            .unwrap();
+        self.world.cloud.plant(&Change::TerminateInstance { instance: Ref::Known(id) }).unwrap();
     }
 
     async fn record_older_program(&self) {
@@ -138,6 +137,15 @@ async fn it_replaces_a_control_plane_node_within_its_policy_and_status_shows_tha
         for call in changes(&team.world.cloud.log()) {
             assert!(policy.contains(&call), "{call}");
         }
+        let stack: Value = serde_json::from_str(&team.type_line("export iam-policy -o json --state s3://one").await.out).unwrap();
+        let boundary = stack["Resources"]["boundaryrunner"].to_string();
+        for call in team.world.cloud.log() {
+            let covers = |word: &str| {
+                word == call.action
+                    || word.strip_suffix('*').is_some_and(|start| start.len() > 4 && call.action.starts_with(start))
+            };
+            assert!(boundary.split('"').any(covers), "{}", call.action);
+        }
         assert!(!policy.contains("ec2:DeleteVpc") && !policy.contains("iam:PutRolePolicy"));
         let _ = team.run("one", "status").await.says(&["works, with kubewright", "last repair", PLANE]);
         team.assert_settled("one").await;
@@ -149,17 +157,19 @@ async fn it_replaces_a_control_plane_node_that_was_lost_during_a_roll() {
     for (roll, lost) in [("--all", PLANE), ("--all", "control-plane-us-east-1c-1"), ("--all --instance-group nodes", PLANE)] {
         let team = Team::of(&with_runner(LARGE)).await;
         team.world.cloud.reset_log();
+        team.bucket("one").always(Some(StoreFault::Delay(Duration::from_secs(1))));
         let lose = async {
             while !changes(&team.world.cloud.log()).contains(&"ec2:RunInstances".into()) {
                 tokio::time::sleep(Duration::from_secs(1)).await;
             }
+            assert!(team.bucket("one").dump().contains_key(&format!("{NAME}/lock.json")), "the roll has ended");
             team.lose_in("one", lost);
         };
         let line = format!("rolling-update {roll} --yes");
-        let (rolled, ()) = tokio::join!(team.run("one", &line), lose);
+        let _ = tokio::join!(team.run("one", &line), lose);
         for _ in 0..3 {
             pass_minutes(1).await;
-            eprintln!("{rolled}\n{}", team.fire_timer().await);
+            let _ = team.fire_timer().await;
         }
         let _ = team.fire_timer().await.expect(0).says(&["Nothing to repair"]);
         let _ = team.run("one", "validate").await.expect(0);
@@ -195,6 +205,8 @@ async fn a_silent_or_failing_runner_is_told_by_status_validate_and_a_metric() {
     team.world.cloud.clear_faults();
     let _ = team.fire_timer().await.expect(0);
 
+    team.bucket("one").delete(&format!("{NAME}/runner/program.json"), Condition::Always).await.unwrap();
+    assert_told("lacks its program", 0).await;
     team.world.cloud.edit(|account| account.scaling.groups.values_mut().for_each(|group| group.is_deleting = true));
     assert_told("has no Auto Scaling group", 0).await;
     team.apply("one", "update").await;
@@ -228,7 +240,10 @@ async fn stop_and_delete_end_it_first_and_it_stays_away() {
 #[tokio::test(start_paused = true)]
 async fn after_a_move_it_does_nothing_until_an_update_replaces_it() {
     let team = Team::of(&with_runner(LARGE)).await;
+    let _ = team.fire_timer().await.expect(0);
     team.apply("one", "state move --to s3://two").await;
+    let _ = team.run("two", "status").await.says(&["follows the state's former place"]);
+    pass_minutes(1).await;
     let before = (team.world.cloud.snapshot(), team.bucket("one").dump(), team.bucket("two").dump());
     assert_ne!(team.fire_timer().await.code, 0);
     assert!((team.world.cloud.snapshot(), team.bucket("one").dump(), team.bucket("two").dump()) == before);
@@ -238,6 +253,7 @@ async fn after_a_move_it_does_nothing_until_an_update_replaces_it() {
     let (runner, machines) = team.list_instances();
     team.apply("two", "update").await;
     team.assert_settled("two").await;
+    let _ = team.run("two", "status").await.says(&["is starting"]);
     assert!(team.list_instances().0 != runner && team.list_instances().1 == machines);
 }
 
@@ -265,7 +281,7 @@ async fn a_newer_release_replaces_the_program_before_it_writes_the_state() {
     let _ = team.run("one", "update").await.says(&["program: 0.0.1 -> kubewright"]);
     let (state, bucket) = (team.read_json("state.json"), team.bucket("one"));
     for write in 1.. {
-        bucket.fault(bucket.writes() + write, kubewright::store::memory::Fault::Denied);
+        bucket.fault(bucket.writes() + write, StoreFault::Denied);
         let ran = team.run("one", "update --set tags.owner=ops --yes --lock-wait 10m").await;
         assert!(team.read_json("state.json") == state || team.read_json("runner/program.json")["format"] != 3, "{ran}");
         if team.read_json("state.json") != state {
