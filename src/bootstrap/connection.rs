@@ -46,7 +46,9 @@ impl Connection {
     /// with its answer, or all errors.
     pub async fn ask_first(&self, query: Query, is_final: fn(&NodeError) -> bool) -> Result<(&str, String), Vec<NodeError>> {
         let mut errors = vec![];
-        for slot in &self.fleet.ready_control_planes {
+        let mut slots = Vec::from_iter(&self.fleet.ready_control_planes);
+        slots.sort_by_key(|slot| self.fleet.machines.get(*slot).is_some_and(|machine| self.nodes.was_unreachable(machine)));
+        for slot in slots {
             match self.ask(query.clone(), slot).await {
                 Ok(answer) => return Ok((slot, answer)),
                 Err(error) => errors.push(error),

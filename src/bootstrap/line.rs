@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Mutex, Notify, OwnedSemaphorePermit, Semaphore};
 
 use super::ssh::{AGENT_NOT_CONNECTED, Call, Connection, Heard, Limits, Output, SshError, Stdin, Target};
 use super::{Permission, Refusal};
@@ -12,6 +12,7 @@ use crate::clock::Clock;
 
 /// How long a machine may take to let us in.
 pub(super) const BOOT_LIMIT: Duration = Duration::from_secs(600);
+const DOWN_AFTER: Duration = Duration::from_secs(20);
 /// How long a login may take while the machine's SSM agent is not connected. An agent that was denied once sleeps for up to 30 minutes.
 const AGENT_LIMIT: Duration = Duration::from_secs(35 * 60);
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
@@ -38,6 +39,8 @@ pub(super) type Waiting<'a> = &'a (dyn Fn(String) + Send + Sync);
 
 pub(super) struct Line {
     pub target: Target,
+    /// Told of each failed connection, once the machine has not answered for [`DOWN_AFTER`].
+    pub unreachable: Notify,
     limits: Limits,
     clock: Arc<dyn Clock>,
     /// Bounds the connections through one bastion.
@@ -56,7 +59,7 @@ struct Open {
 
 impl Line {
     pub fn new(target: Target, limits: Limits, clock: Arc<dyn Clock>, permits: Option<Arc<Semaphore>>) -> Self {
-        Self { target, limits, clock, permits, permission: None, factor: 1, open: Mutex::new(None) }
+        Self { target, limits, clock, permits, permission: None, factor: 1, open: Mutex::new(None), unreachable: Notify::new() }
     }
 
     /// For a machine that is so many times slower.
@@ -156,7 +159,7 @@ impl Line {
         let permit = self.permit().await;
         let (of_boot, of_agent) = (self.after(BOOT_LIMIT), self.after(AGENT_LIMIT));
         let deadline = |error: &SshError| if error.to_string().contains(AGENT_NOT_CONNECTED) { of_agent } else { of_boot };
-        let mut pause = FIRST_PAUSE;
+        let (mut pause, down_at) = (FIRST_PAUSE, self.after(DOWN_AFTER));
         loop {
             match Connection::open(self.target.clone(), self.limits).await {
                 Ok(connection) => {
@@ -166,6 +169,9 @@ impl Line {
                 }
                 Err(error) if error.is_retryable() && self.clock.now() < deadline(&error) => {
                     waiting(format!("SSH: {error}"));
+                    if self.clock.now() >= down_at {
+                        self.unreachable.notify_waiters();
+                    }
                     self.clock.wait(pause).await;
                     pause = (pause * 2).min(LONGEST_PAUSE);
                 }

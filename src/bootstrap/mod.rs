@@ -219,6 +219,11 @@ pub trait NodeReader: Send + Sync {
         None
     }
 
+    /// Whether its last connection has failed. Such a machine is asked last, because each attempt takes a whole timeout.
+    fn was_unreachable(&self, _: &Machine) -> bool {
+        false
+    }
+
     /// What a person types to get to a node: `ssh admin@198.51.100.7`, through the bastion where there is one, at the address at which
     /// it answered.
     fn way_to(&self, fleet: &Fleet, machine: &Machine) -> String {

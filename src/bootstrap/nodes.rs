@@ -2,13 +2,14 @@
 
 mod bastions;
 mod bundles;
+mod control;
 mod logins;
 mod proxy_command;
 mod questions;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -64,6 +65,8 @@ pub struct SshNodes {
     permits: [Arc<Semaphore>; 3],
     /// Counts the tasks that ask a control plane.
     asked: AtomicUsize,
+    /// The instances whose last connection has failed.
+    unreached: Mutex<BTreeSet<String>>,
     /// By folder.
     bundles: Mutex<BTreeMap<PathBuf, Arc<OnceCell<Arc<Bundle>>>>>,
 }
@@ -90,6 +93,7 @@ impl SshNodes {
             learning: tokio::sync::Mutex::default(),
             permits: std::array::from_fn(|_| Arc::new(Semaphore::new(THROUGH_BASTION))),
             asked: AtomicUsize::new(0),
+            unreached: Mutex::default(),
             bundles: Mutex::default(),
         }
     }
@@ -224,30 +228,6 @@ impl SshNodes {
         Ok(keys)
     }
 
-    /// A ready control plane, or for a machine of etcd another one, that can be reached; where none can, the first one is waited for.
-    async fn control<'a>(&self, fleet: &'a Fleet, machine: &Machine) -> Result<(&'a Machine, Arc<Line>), Failure> {
-        let of_etcd = fleet.group_of(machine).is_some_and(|group| group.role == Role::Etcd);
-        let others = if of_etcd { &fleet.etcd_machines } else { &fleet.ready_control_planes };
-        let others = others.iter().filter_map(|slot| fleet.machines.get(slot));
-        let others: Vec<&Machine> = others.filter(|other| other.instance != machine.instance).collect();
-        let [first, rest @ ..] = others.as_slice() else {
-            return Err(Failure::plain("no control-plane node is ready, so the cluster cannot be queried".into()));
-        };
-        let nth = match fleet.cluster.has_indirect_ssh() {
-            true => 0,
-            false => self.asked.fetch_add(1, Ordering::Relaxed) % TO_CONTROL_PLANE,
-        };
-        if !rest.is_empty() {
-            for other in &others {
-                let line = self.nth_line(fleet, other, &silent(), nth).await?;
-                if line.try_open().await.is_ok() {
-                    return Ok((other, line));
-                }
-            }
-        }
-        Ok((first, self.nth_line(fleet, first, &silent(), nth).await?))
-    }
-
     async fn attempt(&self, task: NodeTask, machine: &Machine, fleet: &Fleet, events: &Events) -> Result<(), Failure> {
         let group = fleet.group_of(machine).ok_or_else(|| Failure::plain(format!("no instance group `{}`", machine.group)))?;
         let place = Place { cluster: &fleet.cluster, group, machine };
@@ -295,7 +275,15 @@ impl SshNodes {
             take: true,
         };
         let steps = steps_of(task, fleet, place, bundle.as_deref());
-        let result = run.task(task, steps.map_err(Failure::plain)?).await;
+        let result = tokio::select! {
+            biased;
+            result = run.task(task, steps.map_err(Failure::plain)?) => result,
+            // The journal lets the task continue where it was.
+            lost = self.await_loss(fleet, machine, control.as_ref()) => {
+                events(NodeEvent::Warning(format!("{lost} no longer answers, so another machine takes over its part")));
+                return Box::pin(self.attempt(task, machine, fleet, events)).await;
+            }
+        };
         if fleet.cluster.has_indirect_ssh()
             && let Some(line) = &line
         {
@@ -335,6 +323,10 @@ impl Nodes for SshNodes {
 
 #[async_trait]
 impl NodeReader for SshNodes {
+    fn was_unreachable(&self, machine: &Machine) -> bool {
+        self.unreached.lock().unwrap_or_else(PoisonError::into_inner).contains(&machine.instance)
+    }
+
     async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
         let result = match fleet.machines.get(slot) {
             Some(machine) => self.question(query, machine, &fleet).await,

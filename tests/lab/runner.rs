@@ -73,24 +73,29 @@ fn lose_a_node_during_a_roll(cluster: &Cluster<'_>) {
     });
     terminate(cluster.lab, "control-plane", 1);
     wait(&mut roll, LIMIT);
-    println!("{}", cluster.said());
+    // The roll may stop, because kubeadm can still meet the lost address in DNS. But it must not wait for that node with the lock.
+    let said = cluster.said();
+    println!("{said}");
+    assert!(!said.contains("the machine is down") || said.contains("takes over its part"));
     wait_for_status(cluster, "Replaced: control-plane");
     assert_three_members(cluster);
 }
 
 /// The zone returns without its machines.
 fn lose_the_zone(cluster: &Cluster<'_>) {
-    let (lab, (_, zone)) = (cluster.lab, find_runner(cluster.lab).unwrap());
+    let (lab, (runner, zone)) = (cluster.lab, find_runner(cluster.lab).unwrap());
     let filter = format!("Name=availability-zone,Values={zone}");
     let subnets = aws(lab, &["ec2", "describe-subnets", "--filters", &filter, "--query=Subnets[].SubnetId"]);
     let tag = |verb| {
         aws(
             lab,
-            &[vec!["ec2", verb, "--tags", "Key=lab-no-capacity", "--resources"], subnets.split_whitespace().collect()].concat(),
+            &[vec!["ec2", verb, "--tags", "Key=lab-no-capacity,Value=yes", "--resources"], subnets.split_whitespace().collect()]
+                .concat(),
         )
     };
     tag("create-tags");
-    let lost = take_zone(lab, &zone);
+    // Its group terminates the runner.
+    let lost = Vec::from_iter(take_zone(lab, &zone).into_iter().filter(|instance| *instance != runner));
     until("a runner in another zone", LIMIT, || find_runner(lab).is_some_and(|(_, other)| other != zone));
     until("the new runner to see the loss", LIMIT, || {
         std::thread::sleep(Duration::from_secs(10));

@@ -23,7 +23,7 @@ impl SshNodes {
     /// The line to a machine that is up: one that boots, or does not show its host keys, is not waited for.
     pub(super) async fn near(&self, fleet: &Fleet, machine: &Machine, events: &Events) -> Result<Arc<Line>, Failure> {
         let line = self.known_line(fleet, machine, events).await?;
-        line.try_open().await?;
+        self.try_open(machine, &line).await?;
         Ok(line)
     }
 
@@ -57,7 +57,7 @@ impl SshNodes {
         let mut attempt = 0;
         let output = loop {
             // A machine that is down is an answer too.
-            line.try_open().await?;
+            self.try_open(machine, &line).await?;
             attempt += 1;
             let stdin = Stdin::Bytes(script.clone().into_bytes());
             match line.call(Call { command, stdin, limit, heard: None }, &|_| {}).await {
