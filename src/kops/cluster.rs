@@ -68,13 +68,7 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, options: &Opt
         "name",
         "while the kops cluster exists in the same account, choose another name: both would use the same tags and records",
     );
-    import.differs("Pod Security", "the level `baseline` is enforced; privileged pods need a label on their namespace");
-    import.differs("Services", "those with `externalIPs` are refused");
-    import.differs("StorageClass", "the default is `gp3`; kops-csi-1-21, kops-ssd-1-17, gp2 and default do not exist");
-    import.differs(
-        "dead machines",
-        "only workers replace themselves; run `repair` from a timer for the control plane and a bastion",
-    );
+    super::defaults::note_differences(import, options.state_is_bucket);
 }
 
 fn names(import: &mut Import, cluster: Object<'_>) {
@@ -121,7 +115,13 @@ fn names(import: &mut Import, cluster: Object<'_>) {
 }
 
 fn access(import: &mut Import, cluster: Object<'_>, field: &str, key: &'static str) {
-    let all = cluster.spec.take(field, Node::texts).unwrap_or_default();
+    let all = cluster.spec.take(field, Node::texts);
+    if key == "ssh.access" && all.as_ref().is_some_and(Vec::is_empty) {
+        let text =
+            "it admits nobody, and kubewright needs SSH: import again with --tunnel, or write your network into ssh.access";
+        return import.note(Kind::Missing, cluster, field, text);
+    }
+    let all = all.unwrap_or_default();
     let (kept, dropped): (Vec<String>, Vec<String>) = all.into_iter().partition(|range| range.parse::<ipnet::Ipv4Net>().is_ok());
     if !dropped.is_empty() {
         // Nobody is locked out while all of IPv4 has access.
@@ -129,7 +129,9 @@ fn access(import: &mut Import, cluster: Object<'_>, field: &str, key: &'static s
         import.note(kind, cluster, field, format!("only IPv4 CIDRs are imported; left out: {}", dropped.join(", ")));
     }
     if kept.is_empty() && key != "node_ports.access" {
-        import.note(Kind::Differs, cluster, field, format!("write your own network into {key}; the one there is an example"));
+        let tunnel = if key == "ssh.access" { ", or import again with --tunnel" } else { "" };
+        let text = format!("write your own network into {key}{tunnel}; the one there is an example");
+        import.note(Kind::Differs, cluster, field, text);
         import.draft.comment(key, "an example: write your own network");
         return import.draft.set(key, json!(["203.0.113.0/24"]));
     }

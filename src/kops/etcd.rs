@@ -27,10 +27,6 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, state_is_buck
     }
     if state_is_bucket {
         import.draft.set("repair.runner", true);
-        import.differs(
-            "control plane",
-            "its nodes are in no Auto Scaling group; a small runner replaces them, as docs/unattended.md says",
-        );
         import.differs("etcd backups", "the last ten are kept, and one of each day; kops also keeps one of each hour for a week");
     } else {
         let text = "none are scheduled, because the state is in a directory; import again with --state s3://BUCKET/PREFIX";

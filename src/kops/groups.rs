@@ -36,6 +36,9 @@ pub(super) fn carry_over<'a>(
             "machine_type": "t3.medium", "image": DEFAULT_IMAGE.as_str(),
         }));
     }
+    if !named.iter().any(|group| group.role == "node") {
+        import.differs("workers", "the files hold no such group, so the spec has none; `kops get ig -o yaml` prints yours");
+    }
     if !named.iter().any(|group| group.role == "bastion") {
         cluster.spec.mark_fields("externalPolicies.bastion additionalPolicies.bastion");
     }
@@ -105,7 +108,7 @@ fn take_group<'a>(import: &mut Import, cluster: Object<'_>, object: Object<'a>, 
         }
     };
     if role == "bastion" {
-        import.note(Kind::Differs, object, "role", "the bastion has a public address instead of a load balancer");
+        import.note(Kind::Differs, object, "role", super::ssh::PUBLIC_BASTION);
     }
     note_lost_permissions(import, cluster, object, role);
     let (image, ssh_user) = take_image(import, object);

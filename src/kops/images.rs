@@ -47,6 +47,10 @@ pub(super) fn take_image(import: &mut Import, group: Object<'_>) -> (String, Opt
         import.note(Kind::Missing, group, "image", text);
         return (DEFAULT_IMAGE.as_str().into(), None);
     }
+    if import.has_other_version && name.starts_with("ami-") {
+        let text = "it was chosen for another Kubernetes; from 1.35 on, the kubelet starts only with cgroup v2";
+        import.note(Kind::Differs, group, "image", text);
+    }
     let exact = image(&name);
     let family = FAMILIES.iter().find(|(word, _)| name.to_lowercase().contains(word)).map(|(_, alias)| *alias);
     let (chosen, user) = exact.clone().unwrap_or_else(|| (family.unwrap_or(DEFAULT_IMAGE).as_str().into(), None));

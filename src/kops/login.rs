@@ -48,6 +48,11 @@ fn take_iam(import: &mut Import, cluster: Object<'_>) {
         }
     }
     if principals.is_empty() {
+        if let Some(section) = cluster.spec.get("authentication.aws") {
+            section.mark();
+            let text = "the file maps no user or role, so nobody logs in by IAM; list them in [[login.iam]]";
+            import.note(Kind::Missing, cluster, "authentication.aws", text);
+        }
         return;
     }
     if principals.values().any(|groups| groups.contains(ADMINS)) {

@@ -5,6 +5,7 @@
 mod addons;
 mod cluster;
 mod components;
+mod defaults;
 mod edits;
 mod etcd;
 mod gpu;
@@ -44,6 +45,8 @@ pub struct Options {
     pub private_key: Option<String>,
     pub state_is_bucket: bool,
     pub ssh_route: Option<SshRoute>,
+    /// Cilium takes the place of Calico or Flannel.
+    pub wants_cilium: bool,
     /// `s3://BUCKET/PREFIX` for the issuer of pod roles.
     pub discovery_store: Option<String>,
     /// `NAMESPACE/NAME` of service accounts whose pods used the workers' role.
@@ -189,7 +192,7 @@ fn translate(files: &[(String, String)], options: &Options, needs_pod_roles: boo
         return Err(refusal.next("write the cluster and its groups to a file:  kops get --name NAME -o yaml >kops.yaml"));
     };
     cluster::carry_over(&mut import, *cluster, options, &keys);
-    let layout = network::carry_over(&mut import, *cluster, &groups);
+    let layout = network::carry_over(&mut import, *cluster, &groups, options.wants_cilium);
     etcd::carry_over(&mut import, *cluster, options.state_is_bucket);
     let named = groups::carry_over(&mut import, *cluster, &groups, &layout);
     machines::carry_over(&mut import, *cluster, &named);
@@ -212,7 +215,7 @@ fn translate(files: &[(String, String)], options: &Options, needs_pod_roles: boo
 
 fn note_untested(import: &mut Import) {
     if import.draft.get("network.cni").is_some_and(|cni| cni == "calico") {
-        import.differs("Calico", "it has not run in kubewright's tests; cni = \"cilium\" has, and enforces NetworkPolicies too");
+        import.differs("Calico", "it has not run in kubewright's tests; import again with --cilium for Cilium, which has");
     }
     if import.draft.get("features.cluster_autoscaler").is_some_and(|is_on| is_on == true) {
         import.differs("cluster-autoscaler", "it has not run in kubewright's tests; check that it scales before you rely on it");

@@ -41,7 +41,7 @@ impl Layout {
     }
 }
 
-pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, groups: &[Object<'_>]) -> Layout {
+pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, groups: &[Object<'_>], wants_cilium: bool) -> Layout {
     let spec = cluster.spec;
     let subnet = |node: &Node| {
         let kind = node.take("type", |node| node.text().filter(|kind| is_among("Public Utility Private DualStack", kind)));
@@ -105,7 +105,7 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, groups: &[Obj
             draft.set("network.utility_subnets", one_in_each_zone(&|subnet| is_private && !subnet.is_private));
         }
     }
-    cni(import, cluster);
+    cni(import, cluster, wants_cilium);
     let is_worker = |group: &Node| group.get("role").and_then(Node::text).is_none_or(|role| role.eq_ignore_ascii_case("node"));
     let has_public_control_plane = nodes.iter().all(|group| is_worker(group) || has_public_address(&subnets, group));
     Layout { subnets, zones, is_private, has_private_subnets, shared, has_public_control_plane }
@@ -147,10 +147,15 @@ fn ranges(import: &mut Import, cluster: Object<'_>, vpc: Option<Ipv4Net>) {
     import.draft.set("network.services", given("serviceClusterIPRange").or_else(|| part(3, 0)));
 }
 
-fn cni(import: &mut Import, cluster: Object<'_>) {
+fn cni(import: &mut Import, cluster: Object<'_>, wants_cilium: bool) {
     let chosen = cluster.spec.get("networking").and_then(|networking| networking.fields().first());
     let name = chosen.map_or("kubenet", |(name, _)| name.as_str());
     let cni = match name {
+        "calico" | "flannel" if wants_cilium => {
+            let text = "the spec has Cilium, which enforces Kubernetes' NetworkPolicies, and no other network's own policies";
+            import.note(Kind::Differs, cluster, &format!("networking.{name}"), text);
+            "cilium"
+        }
         "calico" | "cilium" | "flannel" => name,
         "cni" | "external" => "none",
         _ => {

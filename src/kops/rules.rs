@@ -78,7 +78,7 @@ pub(super) const CLUSTER: &[Rule] = &[
          serviceAccountIssuerDiscovery.enableAWSOIDCProvider serviceOIDCProvider",
         missing("the issuer is in a bucket, and its only audience is STS"),
     ),
-    ("", "authentication", missing("list users and roles in [[login.iam]], which needs Kubernetes 1.30")),
+    ("", "authentication", missing("list users and roles in [[login.iam]]")),
     ("authentication.aws.", "identityMappings.username", differs("users are named iam:role/NAME or iam:user/NAME")),
     ("authentication.aws.", "image cpuRequest cpuLimit memoryRequest memoryLimit", NO_POD),
     // etcd

@@ -20,6 +20,10 @@ pub(super) fn carry_over(import: &mut Import, cluster: Object<'_>, named: &[Name
     }
     drop_hop_limits(import, named, &mut groups);
     heal_fixed_groups(import, named, &mut groups);
+    for (_, named) in groups.iter().zip(named).filter(|(group, _)| group["scale"].is_object() && read_profile(group).is_some()) {
+        let text = "its role was made for kops, so no machine could join; add what `export iam-policy --machines` prints";
+        import.note(Kind::Missing, named.object, "iam.profile", text);
+    }
     import.draft.set("instance_group", groups);
 }
 

@@ -6,6 +6,8 @@ use super::{Import, Kind};
 use crate::cluster::ProxyCommand;
 use crate::spec::Draft;
 
+pub(super) const PUBLIC_BASTION: &str = "the bastion has a public address instead of a load balancer";
+
 /// What the user has asked for.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum SshRoute {
@@ -38,6 +40,9 @@ pub(super) fn choose_route(import: &mut Import, asked: Option<SshRoute>, is_priv
     match asked {
         Some(SshRoute::Tunnel) => {
             groups.retain(|group| group["role"] != "bastion");
+            for note in import.notes.iter_mut().filter(|note| note.text == PUBLIC_BASTION) {
+                note.text = "the bastion is left out, because the tunnel needs none".into();
+            }
             add_tunnel(&mut import.draft);
             import.notes.retain(|note| note.field != "sshAccess");
             import.differs("sshAccess", "it is left out, because the tunnel needs no open port");

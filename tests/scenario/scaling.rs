@@ -252,3 +252,15 @@ async fn the_initial_size_counts_only_for_a_new_group() {
     apply(&world, &with(6)).await;
     assert_eq!(serving(&world).len(), 2);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_tags_of_a_group_reach_its_auto_scaling_group_and_leave_it() {
+    let world = World::of(&crate::support::beside::scaled(0, 3)).await;
+    for (edit, value) in [("set", Some("1")), ("set", Some("2")), ("unset", None)] {
+        let assigned = value.map(|value| format!("=v{value}")).unwrap_or_default();
+        let update = format!("update --{edit} instance_group.nodes.tags.hint{assigned} --yes");
+        let _ = world.enter(&update).await.expect(0).silent_about("by hand");
+        let tag = world.cloud.edit(|account| account.scaling.groups.values().next().unwrap().tags.get("hint").cloned());
+        assert_eq!(tag, value.map(|value| format!("v{value}")));
+    }
+}

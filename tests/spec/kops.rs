@@ -104,10 +104,11 @@ fn fields_are_carried_over_into_a_spec_that_loads() {
     ] {
         let imported = with(of_cluster, of_group);
         let spec: Value = toml::from_str(&imported.spec).unwrap();
+        let profile = of_group.starts_with("iam").then_some((Kind::Missing, 32, "iam.profile"));
         let script = ["hooks", "additionalUserData"].into_iter().find(|field| of_group.starts_with(field));
         assert_eq!(
             (spec.pointer(pointer), placed(&imported)),
-            (Some(&value), Vec::from_iter(script.map(|field| (Kind::Differs, 32, field)))),
+            (Some(&value), Vec::from_iter(script.map(|field| (Kind::Differs, 32, field)).or(profile))),
             "{of_cluster}{of_group}\n{:?}",
             imported.notes
         );

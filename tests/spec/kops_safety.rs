@@ -84,7 +84,7 @@ fn workers_keep_their_distribution_and_their_on_demand_machines() {
         ("maxSize: 40\n  manager: Karpenter", "scale/min", json!(0), MISSING),
         ("maxPrice: '1'", "labels", json!({"node-role.kubernetes.io/spot-worker": "true"}), DIFFERS),
         ("cloudLabels: {k8s.io/cluster-autoscaler/node-template/label/tier: gold}", "labels", json!({"tier": "gold"}), None),
-        ("minSize: 1\n  maxSize: 3\n  iam: {profile: own}", "scale/max", json!(3), None),
+        ("minSize: 1\n  maxSize: 3\n  iam: {profile: own}", "scale/max", json!(3), MISSING),
     ] {
         assert_eq!(inspect(&with("", field), &format!("/instance_group/1/{key}")), (value, kind), "{field}");
     }
@@ -251,4 +251,25 @@ fn a_field_that_kops_lacks_gets_its_likely_spelling_or_place() {
         let notes = with(of_cluster, of_group).notes;
         assert!(notes[0].kind == kind && notes[0].text.contains(words), "{:?}", notes[0]);
     }
+}
+
+#[test]
+fn what_the_files_do_not_say_is_named() {
+    let worker = |more: &str| group("nodes", "Node", more);
+    let webhook = "  podIdentityWebhook: {enabled: true}\n";
+    for (text, words) in [
+        (CLUSTER.to_owned(), &["6443, not 443", "RuntimeDefault", "4,096", "so the spec has none", "--cilium"][..]),
+        (format!("{CLUSTER}  authentication: {{aws: {{image: a}}}}\n"), &["nobody logs in by IAM"]),
+        (CLUSTER.replace("sshAccess: *office", "sshAccess: []"), &["admits nobody", "--tunnel"]),
+        (format!("{CLUSTER}{webhook}{}", worker("  image: ami-0123456789abcdef0\n")), &["cgroup v2"]),
+        (format!("{CLUSTER}{}", worker("  iam: {profile: 'arn:aws:iam::1:instance-profile/a'}\n")), &["no machine could join"]),
+    ] {
+        let Imported { notes, spec, .. } = imported(&text).unwrap();
+        assert!(!spec.contains("203.0.113"), "{spec}");
+        for word in words {
+            assert!(notes.iter().any(|note| note.text.contains(word)), "{word}: {notes:?}");
+        }
+    }
+    let options = kubewright::kops::Options { wants_cilium: true, ..Default::default() };
+    assert!(kubewright::kops::import(&[("k.yaml".into(), CLUSTER.into())], &options).unwrap().spec.contains("cni = \"cilium\""));
 }

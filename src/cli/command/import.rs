@@ -18,9 +18,20 @@ const LINES: usize = 3;
 
 pub async fn run(session: &Session<'_>, command: ImportCommand) -> Result<u8, Refusal> {
     match command {
-        ImportCommand::Kops { files, bastion, tunnel, discovery_store, service_account: service_accounts } => {
+        ImportCommand::Kops {
+            files,
+            bastion,
+            tunnel,
+            cilium: wants_cilium,
+            discovery_store,
+            service_account: service_accounts,
+        } => {
             let ssh_route = bastion.then_some(SshRoute::Bastion).or(tunnel.then_some(SshRoute::Tunnel));
-            import_kops(session, &files, Options { ssh_route, discovery_store, service_accounts, ..Options::default() })
+            import_kops(
+                session,
+                &files,
+                Options { ssh_route, wants_cilium, discovery_store, service_accounts, ..Options::default() },
+            )
         }
         ImportCommand::Kubeadm(args) => super::import_kubeadm::run(session, args).await,
     }
@@ -53,7 +64,7 @@ pub(super) fn show(session: &Session<'_>, imported: &Imported, next: Suggestion)
     }
     session.ui.data(&imported.spec);
     session.ui.status(&page(session, &imported.notes));
-    session.next("Save the spec to a file. Then:", next, None);
+    session.next("With this spec in FILE:", next, None);
     Ok(exit::DONE)
 }
 

@@ -50,7 +50,7 @@ pub fn existing(builder: &mut Builder<'_>) {
             let own = own.iter().map(|(key, value)| (*key, value));
             shared.iter().map(|(key, value)| (key.as_str(), value)).chain(own)
         };
-        let group = have.get(tags::GROUP).filter(|_| matches!(resource, ResourceId::Instance(_)));
+        let group = have.get(tags::GROUP).filter(|_| matches!(resource, ResourceId::Instance(_) | ResourceId::ScalingGroup(_)));
         let of_group: Vec<&InstanceGroup> =
             group.and_then(|name| groups_before.get(name.as_str())).into_iter().flatten().copied().collect();
         let of_spec: BTreeSet<&String> = before
@@ -182,6 +182,11 @@ fn drift(builder: &Builder<'_>, resource: &ResourceId, id: &str, have: &Tags, mi
         if is.is_none() && !(key.is_ascii() && want.is_ascii()) && limits_characters(resource) {
             continue;
         }
+        // Released versions gave an Auto Scaling group only the cluster's tags.
+        let is_as_released = |cluster: &&Cluster| cluster.tags.get(key) == is && !tags::is_reserved(key);
+        if matches!(resource, ResourceId::ScalingGroup(_)) && applied.iter().any(is_as_released) {
+            continue;
+        }
         // What the spec says of this tag, in each that may have been applied; ours were always as they are.
         let was: Vec<Option<&String>> = match tags::is_reserved(key) {
             true => vec![Some(want)],
@@ -202,7 +207,7 @@ fn limits_characters(resource: &ResourceId) -> bool {
 
 fn of_spec<'c>(cluster: &'c Cluster, resource: &ResourceId, have: &Tags, key: &str) -> Option<&'c String> {
     let group = match resource {
-        ResourceId::Instance(_) => have.get(tags::GROUP).and_then(|name| cluster.group(name)),
+        ResourceId::Instance(_) | ResourceId::ScalingGroup(_) => have.get(tags::GROUP).and_then(|name| cluster.group(name)),
         _ => None,
     };
     group.and_then(|group| group.launch()?.tags.get(key)).or_else(|| cluster.tags.get(key))

@@ -264,6 +264,8 @@ pub fn await_serving(cluster: &str, group: &str, missing: u32) -> Action {
 pub(crate) fn group_tags(builder: &Builder<'_>, group: &InstanceGroup) -> Tags {
     let mut all = builder.shared_tags(&[(tags::GROUP, &group.name)]);
     all.extend(fitting_autoscaler_tags(builder, group).0);
+    // They come last, so that the user's hints for cluster-autoscaler win.
+    all.extend(group.launch().into_iter().flat_map(|launch| launch.tags.clone()));
     all
 }
 
@@ -271,7 +273,8 @@ pub(crate) fn group_tags(builder: &Builder<'_>, group: &InstanceGroup) -> Tags {
 fn fitting_autoscaler_tags(builder: &Builder<'_>, group: &InstanceGroup) -> (Tags, bool) {
     let (cluster, gpus) = (builder.input.cluster, crate::plan::nodes::gpu::count_gpus(builder, group));
     // AWS takes 50 tags. Six are kubewright's.
-    let (all, room) = (autoscaler_tags(cluster, group, gpus), 44_usize.saturating_sub(cluster.tags.len()));
+    let taken = cluster.tags.len() + group.launch().map_or(0, |launch| launch.tags.len());
+    let (all, room) = (autoscaler_tags(cluster, group, gpus), 44_usize.saturating_sub(taken));
     let mut fitting: Vec<_> = all.clone().into_iter().filter(|(key, _)| key.chars().count() <= 128).collect();
     fitting.sort_by_key(|(key, _)| key.contains("/node-template/"));
     fitting.truncate(room);
