@@ -36,7 +36,7 @@ pub use power::{Switched, apply_power, prepare_power};
 pub use roll::{End, RollPrepared, RollReport, RollRequest, ScaledRoll, apply_roll, prepare_roll};
 pub use show::access::{Route, Routes, Wanted, log_command, routes};
 pub use show::dump::{Dumped, dump};
-pub use show::launch::node_class;
+pub use show::karpenter::export_karpenter;
 pub use show::read::{
     ADMIN_VALIDITY, Access, ClusterSummary, Credential, InstanceRow, Registered, capacities, clusters, credential, instances,
     kubeconfig, list_cas, registered,

@@ -23,6 +23,9 @@ pub enum ImportCommand {
         /// Let SSH go through Session Manager, instead of a bastion
         #[arg(long, conflicts_with = "bastion")]
         tunnel: bool,
+        /// Take Cilium in place of Calico or Flannel
+        #[arg(long)]
+        cilium: bool,
         /// A public bucket for the issuer of IAM roles for pods
         #[arg(long, value_name = "S3_URL")]
         discovery_store: Option<String>,
@@ -63,6 +66,9 @@ pub enum ExportCommand {
         /// An instance group that has `scale`
         #[arg(value_name = "GROUP")]
         group: String,
+        /// Also print a NodePool with the group's instance types, labels and taints
+        #[arg(long)]
+        node_pool: bool,
     },
 }
 

@@ -10,7 +10,7 @@ use crate::cli::output_file::Destination;
 use crate::cli::session::{Refusal, Session};
 use crate::desired::Slot;
 use crate::diagnostic::Diagnostic;
-use crate::operation::{ADMIN_VALIDITY, Access, kubeconfig, node_class};
+use crate::operation::{ADMIN_VALIDITY, Access, export_karpenter, kubeconfig};
 use crate::pki::Holder;
 use crate::report::exit;
 use crate::shell::word;
@@ -25,11 +25,17 @@ pub async fn run(session: &Session<'_>, command: ExportCommand) -> Result<u8, Re
         ExportCommand::Credential(args) => super::credential::run(session, args).await,
         ExportCommand::IamPolicy(args) => super::iam_policy::run(session, &args).await,
         ExportCommand::Terraform(args) => super::terraform::run(session, &args),
-        ExportCommand::Karpenter { group } => {
+        ExportCommand::Karpenter { group, node_pool } => {
             let env = session.env().await?;
-            let class = node_class(&env, &env.name(session.cluster(None).as_deref()).await?, &group).await?;
+            let (class, refused) =
+                export_karpenter(&env, &env.name(session.cluster(None).as_deref()).await?, &group, node_pool).await?;
             // JSON is YAML too, and keeps the user data as it is.
             session.ui.data(&format!("{class:#}\n"));
+            for label in refused {
+                session.say(&format!(
+                    "warning: a NodePool cannot have the label {label}, so no pod that selects it gets a machine."
+                ));
+            }
             Ok(exit::DONE)
         }
     }

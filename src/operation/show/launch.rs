@@ -1,10 +1,7 @@
 //! What an Auto Scaling group launches, for those who launch the same outside of it.
 
-use serde_json::{Value, json};
-
 use crate::change::{Ref, TemplateRequest};
 use crate::cluster::{Cluster, InstanceGroup};
-use crate::desired::tags;
 use crate::diagnostic::Diagnostic;
 use crate::operation::{UpdateRequest, prepare_update};
 use crate::pki::Pki;
@@ -82,30 +79,4 @@ pub(crate) fn oversized_user_data(cluster: &Cluster, pki: &Pki) -> Result<Vec<Di
         }
     }
     Ok(problems)
-}
-
-/// Karpenter's EC2NodeClass for machines that join as those of a group do.
-pub async fn node_class(env: &Env, name: &str, group: &str) -> Result<Value, OperationError> {
-    let Launched { template: mut of, subnets, cluster, group, .. } = launched(env, name, group, Launcher::Karpenter).await?;
-    of.tags.extend([crate::desired::scaling::build_drift_tag(&cluster, &group)]);
-    let ids = |all: &[Ref]| all.iter().map(|one| json!({"id": one.known()})).collect::<Value>();
-    // Karpenter sets this one itself, and refuses it here.
-    of.tags.remove(&tags::of_kubernetes(name));
-    let tuning = &of.volume_tuning;
-    let mut volume = json!({
-        "volumeSize": format!("{}Gi", of.volume_gib), "volumeType": of.volume_kind, "encrypted": true, "deleteOnTermination": true,
-        "iops": tuning.iops, "throughput": tuning.throughput, "kmsKeyID": tuning.kms_key,
-    });
-    volume.as_object_mut().into_iter().for_each(|fields| fields.retain(|_, value| !value.is_null()));
-    Ok(json!({
-        "apiVersion": "karpenter.k8s.aws/v1", "kind": "EC2NodeClass", "metadata": {"name": group.name, "labels": {tags::GROUP: group.name}},
-        "spec": {
-            "amiFamily": "Custom", "amiSelectorTerms": [{"id": of.image}], "instanceProfile": of.instance_profile,
-            "subnetSelectorTerms": ids(&subnets), "securityGroupSelectorTerms": ids(&of.security_groups),
-            "associatePublicIPAddress": of.public_address,
-            "metadataOptions": {"httpEndpoint": "enabled", "httpTokens": "required", "httpPutResponseHopLimit": of.metadata_hop_limit},
-            "blockDeviceMappings": [{"deviceName": of.root_device, "rootVolume": true, "ebs": volume}],
-            "tags": of.tags, "userData": of.user_data,
-        },
-    }))
 }

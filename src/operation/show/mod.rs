@@ -3,6 +3,7 @@
 pub(crate) mod access;
 pub mod discover;
 pub(crate) mod dump;
+pub(crate) mod karpenter;
 pub(crate) mod launch;
 pub mod outdated;
 pub(crate) mod read;
