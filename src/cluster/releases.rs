@@ -46,7 +46,7 @@ pub struct RuntimeRelease {
 }
 
 impl RuntimeRelease {
-    fn pinned(project: &Project) -> Self {
+    pub(super) fn pinned(project: &Project) -> Self {
         let pin = project.newest();
         let [sha256_amd64, sha256_arm64] = pin.sha256.map(str::to_owned);
         Self { version: pin.version.into(), sha256_amd64, sha256_arm64 }

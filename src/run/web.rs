@@ -8,6 +8,8 @@ use async_trait::async_trait;
 use crate::cloud::aws::http;
 
 const LIMIT: Duration = Duration::from_secs(10);
+/// The end of the error for a file that the server denies.
+pub const FORBIDDEN: &str = "HTTP status 403";
 pub const OFFLINE: &str = "the internet is not asked";
 
 #[async_trait]

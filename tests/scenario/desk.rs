@@ -25,17 +25,26 @@ pub struct Desk {
     pub address: Option<Ipv4Addr>,
     /// Files on the web, by URL. Without any, the web does not answer.
     pub published: BTreeMap<String, String>,
+    /// Each request to the web takes so long.
+    pub web_seconds: u64,
+    /// The web answers as S3 does for a missing file.
+    pub denies_missing: bool,
     pub may_read_prices: bool,
     /// How often prices were asked for.
     pub price_calls: AtomicUsize,
 }
 
-struct Published(Option<Ipv4Addr>, BTreeMap<String, String>);
+struct Published(Option<Ipv4Addr>, BTreeMap<String, String>, u64, bool);
 
 #[async_trait]
 impl Web for Published {
     async fn get(&self, url: &str) -> Result<Option<String>, String> {
-        if self.1.is_empty() { Err("no answer".into()) } else { Ok(self.1.get(url).cloned()) }
+        tokio::time::sleep(std::time::Duration::from_secs(self.2)).await;
+        match self.1.get(url) {
+            None if self.1.is_empty() => Err("no answer".into()),
+            None if self.3 => Err(format!("{url}: it answers with HTTP status 403")),
+            text => Ok(text.cloned()),
+        }
     }
 
     async fn find_public_address(&self) -> Result<Ipv4Addr, String> {
@@ -56,6 +65,8 @@ impl Desk {
             variables,
             address: "198.51.100.7".parse().ok(),
             published: BTreeMap::new(),
+            web_seconds: 0,
+            denies_missing: false,
             may_read_prices: true,
             price_calls: 0.into(),
         }
@@ -76,7 +87,10 @@ impl Desk {
 #[async_trait]
 impl Outside for Desk {
     async fn env(&self, state: &Location, command: &str) -> Result<Env, OperationError> {
-        Ok(Env { web: Arc::new(Published(self.address, self.published.clone())), ..self.world.env(state, command).await? })
+        Ok(Env {
+            web: Arc::new(Published(self.address, self.published.clone(), self.web_seconds, self.denies_missing)),
+            ..self.world.env(state, command).await?
+        })
     }
 
     fn clock(&self) -> Arc<dyn Clock> {

@@ -1,6 +1,7 @@
 //! What publishers have released since the pins, and which add-ons suit an upgrade.
 
 use kubewright::inspect::Query;
+use serde_json::json;
 
 use super::desk::Desk;
 use crate::support::world::*;
@@ -61,6 +62,43 @@ async fn a_cluster_from_flags_gets_the_newest_patches_unless_a_version_is_typed(
         assert!(spec.contains(&format!("\"{version}\"")) && spec.contains("2.3.9"), "{spec}");
     }
     let _ = publish().run("create cluster dev").await.expect(0).silent_about("knows no patch");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_publisher_and_a_mirror_in_s3_still_give_a_patch_and_a_kept_pin_is_named() {
+    let (slow, of_s3) = (Desk { web_seconds: 10, ..publish() }, Desk { denies_missing: true, ..publish() });
+    for (desk, patch) in [(&slow, "2.3.7"), (&of_s3, "2.3.9")] {
+        let _ = desk.run("create cluster dev --dry-run").await.expect(0).says(&[patch, "vulnerabilities of runc 1.4.3"]);
+    }
+    let file = of_s3.world.spec(&SMALL.replace("image =", "runtime = 'containerd-upstream'\nimage ="));
+    let _ = of_s3.run(&format!("outdated -f {file}")).await.expect(0).silent_about("unknown");
+    for command in ["create cluster dev".into(), format!("create cluster -f {file}")] {
+        let _ = Desk::new().run(&command).await.says(&["vulnerabilities of containerd 2.3.4 and runc 1.4.3"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn karpenter_learns_the_pod_limit_and_the_taints_of_its_group() {
+    let world = World::of(&crate::support::beside::scaled(0, 0)).await;
+    let export = async |flag: &str| -> serde_json::Value {
+        serde_json::from_str(&world.enter(&format!("export karpenter nodes -o json{flag}")).await.expect(0).out).unwrap()
+    };
+    assert_eq!(export("").await["spec"]["kubelet"], json!({"maxPods": 110}));
+    let edits = "--set kubelet.maxPods=50 --set instance_group.nodes.kubelet.kubeReserved.cpu=100m --set instance_group.nodes.taints=a=b:NoSchedule";
+    let _ = world.enter(&format!("update {edits} --yes")).await.expect(0);
+    assert_eq!(export("").await["spec"]["kubelet"], json!({"maxPods": 50, "kubeReserved": {"cpu": "100m"}}));
+    let labels =
+        "--set instance_group.nodes.labels.'kops.k8s.io/a'=b --set instance_group.nodes.labels.'node-role.kubernetes.io/c'=d";
+    let _ = world.enter(&format!("update {labels} --yes")).await.expect(0);
+    let _ = world
+        .enter("export karpenter nodes --node-pool -o json")
+        .await
+        .says(&["\"kops.k8s.io/a\"", "label node-role.kubernetes.io/c"]);
+    let pool = &export(" --node-pool").await["items"][1]["spec"]["template"]["spec"];
+    assert_eq!(pool["taints"], json!([{"key": "a", "value": "b", "effect": "NoSchedule"}]));
+
+    let spec = crate::support::beside::scaled(0, 0).replacen("\n[ssh]", "network.cni = 'cilium'\n[ssh]", 1);
+    let _ = World::of(&spec).await.enter("export karpenter nodes --node-pool -o json").await.says(&["agent-not-ready"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -59,7 +59,7 @@ fn flags_imports_and_examples_have_the_default_minor() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn flags_and_examples_have_the_upstream_containerd_and_the_first_plan_warns_of_nothing() {
+async fn flags_and_examples_have_the_upstream_containerd_and_the_first_plan_warns_only_of_its_pins() {
     let files = std::fs::read_dir("clusters").unwrap().map(|entry| entry.unwrap().path());
     for path in files.filter(|path| path.extension().unwrap() == "toml") {
         let (name, text) = (path.display(), std::fs::read_to_string(&path).unwrap());
@@ -71,7 +71,7 @@ async fn flags_and_examples_have_the_upstream_containerd_and_the_first_plan_warn
     }
     let world = World::new();
     let flags = ["create", "cluster", "pin", "--admin-access", "203.0.113.0/24"];
-    let _ = world.run(&flags).await.expect(0).silent_about("warning");
+    assert_eq!(world.run(&flags).await.expect(0).says(&["known vulnerabilities"]).to_string().matches("warning").count(), 1);
     let mirror = ["--set", "packages.mirror=https://a.example.com"];
     let both = [&mirror[..], &["--set", "packages.containerd_mirror=https://b.example.com"]].concat();
     for (edits, groups) in [(&[][..], 2), (&mirror, 0), (&both, 2)] {

@@ -9,7 +9,7 @@ use crate::cli::spec_files::{self, OwnFiles, WithAnyKey};
 use crate::cluster::Cluster;
 use crate::cluster::policy::support::list_ageing;
 use crate::diagnostic::Diagnostic;
-use crate::operation::show::outdated::{BRIEFLY, Freshness, Lookup, look_up_images, look_up_patches};
+use crate::operation::show::outdated::{Freshness, Lookup, look_up_images, look_up_patches};
 use crate::report::exit;
 use crate::run::Env;
 use crate::spec::assign;
@@ -62,9 +62,9 @@ fn take_patches(mut spec: Vec<u8>, patches: &[Lookup]) -> Result<Vec<u8>, Refusa
     Ok(spec)
 }
 
-/// A spec from flags gets the newest patch of everything whose version was not typed. Without a quick answer it keeps the pins.
+/// A spec from flags gets the newest patch of everything whose version was not typed. Without an answer it keeps the pins.
 pub(super) async fn refresh_pins(session: &Session<'_>, env: &Env, cluster: &Cluster, spec: Vec<u8>) -> Result<Vec<u8>, Refusal> {
-    let mut patches = look_up_patches(env, cluster, BRIEFLY).await;
+    let mut patches = look_up_patches(env, cluster, Duration::from_secs(15)).await;
     patches.retain(|lookup| !session.typed.spec_flags.iter().any(|word| word.contains(&lookup.version)));
     for lookup in &patches {
         if let Freshness::Outdated { newest, .. } = &lookup.result {

@@ -1,5 +1,8 @@
 //! Small downloads by the SDK's HTTP client, which follows the user's proxy and CAs.
 
+use std::sync::LazyLock;
+
+use aws_smithy_http_client::Connector;
 use aws_smithy_runtime_api::client::http::HttpConnector;
 use aws_smithy_runtime_api::client::orchestrator::HttpRequest;
 use aws_smithy_types::byte_stream::ByteStream;
@@ -10,9 +13,13 @@ use super::classify::causes;
 const LONGEST: usize = 4 << 20;
 const REDIRECTS: usize = 5;
 
+/// All downloads share its connections, because a TLS handshake takes longer than they do.
+static CONNECTOR: LazyLock<Result<Connector, String>> =
+    LazyLock::new(|| Ok(super::connect::connector(super::trust::context(None).map_err(|error| error.message)?, None, None)));
+
 /// `None`: the server has no such file. The caller limits the time.
 pub async fn get(url: &str) -> Result<Option<String>, String> {
-    let connector = super::connect::connector(super::trust::context(None).map_err(|error| error.message)?, None, None);
+    let connector = CONNECTOR.as_ref()?;
     let mut url = Url::parse(url).map_err(|error| causes(&error))?;
     for _ in 0..REDIRECTS {
         let request = HttpRequest::get(url.as_str()).map_err(|error| causes(&error))?;

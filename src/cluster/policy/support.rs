@@ -4,8 +4,9 @@ use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::Offset;
 
-use crate::cluster::pins::{DEFAULT_MINOR, KUBERNETES, Pin, REFRESHED};
-use crate::cluster::{Cluster, KubernetesVersion};
+use crate::cluster::pins::{CONTAINERD, DEFAULT_MINOR, KUBERNETES, Pin, REFRESHED, RUNC};
+use crate::cluster::releases::RuntimeRelease;
+use crate::cluster::{Cluster, KubernetesVersion, Runtime};
 use crate::suggestion::Suggest;
 
 pub const UNKNOWN_PATCH: &str = "kubewright knows no patch after";
@@ -13,6 +14,23 @@ const NOTICE_DAYS: i32 = 90;
 
 fn find_past_end(pin: &Pin, now: Timestamp) -> Option<Date> {
     pin.end_of_life.filter(|end| *end < Offset::UTC.to_datetime(now).date())
+}
+
+/// The pins of containerd and runc, and the patches before them, lack security fixes of later patches, whose checksums only their publishers have.
+pub fn warn_of_advisories(cluster: &Cluster) -> Option<String> {
+    let used = [("containerd", cluster.containerd_release(), &CONTAINERD), ("runc", cluster.runc_release(), &RUNC)];
+    let affected = used.into_iter().filter(|(_, release, project)| {
+        let [own, pin] =
+            [&release.version, &RuntimeRelease::pinned(project).version].map(|text| text.parse::<KubernetesVersion>().ok());
+        own.zip(pin).is_some_and(|(own, pin)| (own.major, own.minor) == (pin.major, pin.minor) && own.patch <= pin.patch)
+    });
+    let pinned = Vec::from_iter(affected.map(|(name, release, _)| format!("{name} {}", release.version))).join(" and ");
+    let is_used = cluster.groups.iter().any(|group| group.settings.runtime == Runtime::UpstreamContainerd);
+    let advice = match cluster.has_apt() {
+        true => "`outdated --write` puts them into the spec's file",
+        false => "name them in [releases], and create the bundle again",
+    };
+    (is_used && !pinned.is_empty()).then(|| format!("later patches fix known vulnerabilities of {pinned}; {advice}"))
 }
 
 /// A warning with the way to a maintained minor, if that of the cluster is past its end of life.

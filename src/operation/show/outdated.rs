@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use futures::future::{join_all, try_join_all};
+use futures::future::join_all;
 use serde::Serialize;
 
 use crate::cluster::{Cluster, Packages};
@@ -11,7 +11,7 @@ use crate::inspect::releases::{find_checksum, list_kubeadm_versions};
 use crate::plan::aws::images::newer::{to_compare, told};
 use crate::recipe::locate_repository;
 use crate::recipe::runtime::upstream;
-use crate::run::web::Web;
+use crate::run::web::{FORBIDDEN, Web};
 use crate::run::{Env, OperationError};
 use crate::spec::Assignment;
 
@@ -97,14 +97,17 @@ pub async fn look_up_patches(env: &Env, cluster: &Cluster, limit: Duration) -> V
         ]);
     }
     let each = versions.into_iter().map(|(component, version)| async move {
+        let mut found = None;
         let lookup = async {
             match component {
                 Component::Kubernetes => ask_repository(env.web.as_ref(), cluster).await,
-                _ => probe_releases(env.web.as_ref(), upstream::locate_server(cluster), component, &version).await,
+                _ => probe_releases(env.web.as_ref(), upstream::locate_server(cluster), component, &version, &mut found).await,
             }
         };
-        let answer =
-            tokio::time::timeout(limit, lookup).await.unwrap_or_else(|_| Err(format!("no answer within {} s", limit.as_secs())));
+        let answer = tokio::time::timeout(limit, lookup).await;
+        // A search that has not ended may have found a newer patch, but cannot say that there is none.
+        let newer = found.filter(|found| matches!(found, Freshness::Outdated { .. }));
+        let answer = answer.unwrap_or_else(|_| newer.ok_or_else(|| format!("no answer within {} s", limit.as_secs())));
         Lookup { component, version, result: answer.unwrap_or_else(|why| Freshness::Unknown { why }) }
     });
     join_all(each).await
@@ -122,17 +125,34 @@ async fn ask_repository(web: &dyn Web, cluster: &Cluster) -> Result<Freshness, S
 }
 
 /// Tries the checksum files of one patch after the other. That needs no API of GitHub, and works with any mirror of files.
-async fn probe_releases(web: &dyn Web, server: &str, component: Component, version: &str) -> Result<Freshness, String> {
+/// `found` has the best result so far.
+async fn probe_releases(
+    web: &dyn Web,
+    server: &str,
+    component: Component,
+    version: &str,
+    found: &mut Option<Freshness>,
+) -> Result<Freshness, String> {
     let own = release(version).ok_or("its version has no patch number")?;
     let name = |patch: u32| format!("{}.{}.{patch}", own.major, own.minor);
-    let (mut first, mut result) = (own.patch, Err(format!("{server} has no checksums of it")));
+    let mut first = own.patch;
     // A mirror might answer for every version.
     while first < own.patch.saturating_add(100) {
         let patches = first..first.saturating_add(BATCH);
-        let answers = try_join_all(patches.clone().map(|patch| read_checksums(web, server, component, name(patch)))).await?;
-        let Some((patch, sha256)) = patches.zip(answers).rfind(|(_, sums)| sums.is_some()) else { return result };
-        result = Ok(if patch == own.patch { Freshness::Current } else { Freshness::Outdated { newest: name(patch), sha256 } });
-        first = patch + 1;
+        let answers = join_all(patches.clone().map(|patch| read_checksums(web, server, component, name(patch)))).await;
+        let newest = patches.zip(&answers).filter_map(|(patch, sums)| Some((patch, sums.clone().ok()??))).next_back();
+        if let Some((patch, sums)) = newest.clone() {
+            let outdated = Freshness::Outdated { newest: name(patch), sha256: Some(sums) };
+            (*found, first) = (Some(if patch == own.patch { Freshness::Current } else { outdated }), patch + 1);
+        }
+        // S3 denies a missing file to whoever may not list the bucket.
+        let is_missing = |why: &String| found.is_some() && why.ends_with(FORBIDDEN);
+        if let Some(why) = answers.into_iter().filter_map(Result::err).find(|why| !is_missing(why)) {
+            return Err(why);
+        }
+        if newest.is_none() {
+            return found.take().ok_or_else(|| format!("{server} has no checksums of it for both amd64 and arm64"));
+        }
     }
     Err(format!("{server} claims to have every patch"))
 }
@@ -144,8 +164,7 @@ async fn read_checksums(
     component: Component,
     version: String,
 ) -> Result<Option<[String; 2]>, String> {
-    let mut sums = vec![];
-    for arch in ["amd64", "arm64"] {
+    let read = async |arch: &str| {
         let archive = upstream::name_archive(&version, arch);
         let (project, list, file) = match component {
             Component::Runc => ("opencontainers/runc", "runc", &format!("runc.{arch}")),
@@ -153,9 +172,10 @@ async fn read_checksums(
         };
         let url = format!("{server}/{project}/releases/download/v{version}/{list}.sha256sum");
         let Some(text) = web.get(&url).await? else { return Ok(None) };
-        sums.push(find_checksum(&text, file).ok_or_else(|| format!("{url} has no checksum of {file}"))?);
-    }
-    Ok(sums.try_into().ok())
+        find_checksum(&text, file).map(Some).ok_or_else(|| format!("{url} has no checksum of {file}"))
+    };
+    let (amd64, arm64) = futures::try_join!(read("amd64"), read("arm64"))?;
+    Ok(amd64.zip(arm64).map(Into::into))
 }
 
 /// A sentence for each newer image. `None`: no image of an alias is recorded.

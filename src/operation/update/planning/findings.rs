@@ -45,6 +45,7 @@ pub(super) async fn gather(
     }
     if opened.held.is_none() {
         warnings.extend(warnings_of_the_store(env).await?);
+        warnings.extend(crate::cluster::policy::support::warn_of_advisories(cluster));
     }
     if opened.has_predecessor {
         warnings.extend(warn_of_deleted_cluster(opened).await);
