@@ -53,7 +53,8 @@ impl ClusterStore {
         let bytes = serde_json::to_vec_pretty(&wrapper)
             .map_err(|error| StoreError::Failed { location: target.place(STATE), message: error.to_string() })?;
         target.write_checked(STATE, bytes, &[lock]).await?;
-        let there = target.list_contents().await?;
+        target.read_bytes(SPEC).await?;
+        let there = if target.has_former_key(SPEC) { vec![] } else { Vec::from_iter(target.list_contents().await?) };
         let current = format!("{REVISIONS}/{:04}.toml", held.state.revision);
         for name in self.list_contents().await?.iter().rev() {
             if *name == current {

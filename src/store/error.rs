@@ -83,6 +83,10 @@ pub enum StoreError {
 }
 
 impl StoreError {
+    pub fn is_missing_bucket(&self) -> bool {
+        matches!(self, Self::Failed { location, message } if *message == describe_missing_bucket(bucket_of(location)))
+    }
+
     /// 4 where the lock is held, otherwise 1.
     pub fn exit_code(&self) -> u8 {
         match self {
@@ -222,7 +226,7 @@ impl StoreError {
                     Suggest::StateActivate.of(cluster)
                 )
             }
-            Self::Failed { location, message } if *message == describe_missing_bucket(bucket_of(location)) => {
+            Self::Failed { location, .. } if self.is_missing_bucket() => {
                 format!("correct its name, or create it:  aws s3 mb s3://{}", bucket_of(location))
             }
             Self::Denied { .. } | Self::Failed { .. } => "fix that, then run the same command again".into(),

@@ -72,6 +72,10 @@ impl Objects for CheckedByListing {
         self.0.describe(cluster)
     }
 
+    fn has_former_key(&self, key: &str) -> bool {
+        self.0.has_former_key(key)
+    }
+
     fn bucket(&self) -> Option<Bucket> {
         self.0.bucket()
     }

@@ -60,9 +60,14 @@ impl ClusterStore {
         target.write_checked(name, bytes, locks).await
     }
 
+    /// Whether this object has been read, and has to be written again to get the KMS key that is named now.
+    pub fn has_former_key(&self, name: &str) -> bool {
+        self.settler.objects.has_former_key(&self.key(name))
+    }
+
     pub(super) async fn write_checked(&self, name: &str, bytes: Vec<u8>, locks: &[&Lock]) -> Result<(), StoreError> {
         let there = self.settler.read(&self.key(name)).await?;
-        if there.as_ref().is_some_and(|object| object.bytes == bytes) {
+        if there.as_ref().is_some_and(|object| object.bytes == bytes) && !self.has_former_key(name) {
             return Ok(());
         }
         for lock in locks {
@@ -93,7 +98,7 @@ impl ClusterStore {
         self.settler.discard(&self.key(LOCK)).await
     }
 
-    async fn read_bytes(&self, name: &str) -> Result<Option<Vec<u8>>, StoreError> {
+    pub(super) async fn read_bytes(&self, name: &str) -> Result<Option<Vec<u8>>, StoreError> {
         Ok(self.settler.read(&self.key(name)).await?.map(|object| object.bytes))
     }
 }

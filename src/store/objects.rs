@@ -88,6 +88,10 @@ pub trait Objects: Send + Sync {
     fn describe(&self, _cluster: &str) -> StoreFacts {
         StoreFacts::default()
     }
+    /// Whether a KMS key is named, and this object had another key than its cluster's state when both were last read.
+    fn has_former_key(&self, _key: &str) -> bool {
+        false
+    }
     /// The store as machines reach it; `None`: they do not.
     fn bucket(&self) -> Option<Bucket> {
         None

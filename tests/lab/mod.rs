@@ -32,6 +32,7 @@ mod hooks;
 mod hosts;
 mod ingress;
 mod joins;
+mod kms;
 mod kubernetes;
 mod lifecycle;
 mod live;
@@ -148,6 +149,7 @@ const REAL: &[(&str, Test)] = &[
     ("a_shop_keeps_its_data_and_its_balancer_through_a_roll_and_a_restore", workloads::rolled),
     ("a_shop_keeps_them_through_an_upgrade", workloads::upgraded),
     ("a_deleted_shop_comes_back_from_a_copy_of_its_state", workloads::copied),
+    ("a_copy_of_the_state_gets_another_kms_key_for_every_object", kms::copy_follows_its_key),
     ("a_lost_zone_returns_and_is_then_left_without_a_lost_write", lost_zone::returns_and_is_left),
     ("a_full_volume_of_etcd_is_cured_by_a_larger_size", recovery::grows_a_full_volume),
     ("a_volume_moves_to_another_cluster_as_the_guide_says", workloads::moved),

@@ -121,7 +121,8 @@ impl Transfer {
         let take_one = format!("take a snapshot, then copy again:  {}", Suggest::EtcdSnapshot.of(&self.name));
         backup.problem = snapshots.is_empty().then(|| Diagnostic::new("the state store has no snapshot of etcd").next(&take_one));
         for (age, snapshot) in snapshots.iter().rev().enumerate() {
-            let is_there = copied.contains(snapshot) && snapshot.list_objects().all(|name| objects.contains(&name));
+            let is_there = copied.contains(snapshot)
+                && snapshot.list_objects().all(|name| objects.contains(&name) && !target.has_former_key(&name));
             if is_there && age > 0 {
                 continue;
             }

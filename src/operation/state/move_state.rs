@@ -88,7 +88,7 @@ impl Transfer {
         let [from, to] = [&self.from, &self.to].map(|env| env.objects.bucket().map(|bucket| bucket.name));
         let key = old?;
         match new {
-            None => Some(format!("the state has the KMS key {key}; in {target} it gets only that store's default encryption")),
+            None => Some(format!("the state has the KMS key {key}; in {target} it gets only that store's default encryption, unless KUBEWRIGHT_TARGET_KMS_KEY names a key")),
             Some(new) => (new == key && from != to).then(|| {
                 format!("{target} uses the original's KMS key {key}, and is unreadable without it; KUBEWRIGHT_TARGET_KMS_KEY names another")
             }),

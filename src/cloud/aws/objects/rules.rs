@@ -38,6 +38,8 @@ pub(super) struct Rules {
     pub honours_conditions: Option<bool>,
     /// By object, the KMS key that it had when it was read.
     keys: BTreeMap<String, Encryption>,
+    /// The objects that have been read.
+    read: BTreeSet<String>,
     /// The states that override the default with AES256. Their other readers may have no access to its key.
     overriding: BTreeSet<String>,
     /// By object, the header `x-amz-expiration`.
@@ -59,6 +61,7 @@ impl Rules {
 
     pub fn note_read(&mut self, object: &str, found: &GetObjectOutput) {
         let is_state = object == locate_state(object);
+        self.read.insert(object.to_owned());
         if found.ssekms_key_id.is_some() && !is_lock(object) {
             let encryption = Encryption { algorithm: found.server_side_encryption.clone(), key: found.ssekms_key_id.clone() };
             self.keys.insert(object.to_owned(), encryption);
@@ -75,6 +78,12 @@ impl Rules {
                 self.overriding.insert(object.to_owned());
             }
         }
+    }
+
+    /// The named key may be an alias, so the state's own key is compared.
+    pub fn has_former_key(&self, object: &str) -> bool {
+        let of_state = self.keys.get(&locate_state(object)).filter(|_| self.named_key.is_some());
+        self.read.contains(object) && of_state.is_some_and(|of_state| self.keys.get(object) != Some(of_state))
     }
 
     /// No object loses its KMS key, and a new one gets that of its cluster's state.
