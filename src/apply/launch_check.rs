@@ -13,6 +13,7 @@ use crate::change::{Asg, Change, DryLaunch, Ref};
 use crate::cloud::ErrorClass;
 use crate::cloud::permissions::denial::overrides_allow;
 use crate::desired::{ResourceId, tags};
+use crate::plan::checks::FORCE;
 use crate::plan::{Action, ActionId, ActionKind, Plan, Verb, Work};
 
 /// EC2 learns of new instance profiles and of new tags within seconds.
@@ -80,7 +81,7 @@ pub(super) fn insert(plan: &Plan, has_run: bool) -> Cow<'_, [Action]> {
     free.into_iter().chain([check]).chain(held).collect()
 }
 
-/// Only a denial fails. The real launch reports every other error.
+/// A denial fails, and so does an invalid launch of a new cluster. The real launch reports every other error.
 pub(super) async fn perform(shared: &Shared, plan: &Plan) -> Result<(), Failure> {
     let each = list_launches(plan).into_iter().map(|(_, launch)| authorize(shared, launch));
     futures::future::try_join_all(each).await.map(drop)
@@ -92,11 +93,16 @@ async fn authorize(shared: &Shared, mut launch: DryLaunch) -> Result<(), Failure
         let Ok(id) = resolve(shared, reference).await else { return Ok(()) };
         *reference = Ref::Known(id);
     }
+    let is_strict = !shared.world.record.state().has_run() && !shared.world.drains.is_forced();
     for attempt in 1..=ATTEMPTS {
-        let Err(error) = shared.world.cloud.try_launch(&launch).await else { break };
+        let Err(mut error) = shared.world.cloud.try_launch(&launch).await else { break };
         match error.class {
             ErrorClass::Denied if attempt == ATTEMPTS || overrides_allow(&error.message) => return Err(Failure::Cloud(error)),
             ErrorClass::Denied | ErrorClass::NotFound => shared.world.pause(PAUSE).await?,
+            ErrorClass::Fatal | ErrorClass::Quota if is_strict => {
+                error.message = format!("{} (This was a dry run of the launch; {FORCE}.)", error.message);
+                return Err(Failure::Cloud(error));
+            }
             _ => break,
         }
     }

@@ -132,7 +132,7 @@ async fn what_a_new_account_may_lack_is_told_once_and_a_refusal_says_what_to_do(
     ] {
         let world = World::new();
         world.cloud.set_options(set);
-        let _ = world.run(&["create", "-f", &world.spec(SMALL), "--yes"]).await.expect(1).says(&[says]);
+        let _ = world.run(&["create", "-f", &world.spec(SMALL), "--yes", "--force"]).await.expect(1).says(&[says]);
     }
 }
 

@@ -16,11 +16,20 @@ type Rule = fn(&mut Options);
 /// An administrator has deployed the stack.
 async fn prepare() -> (Desk, String) {
     let desk = Desk::new();
-    let file = desk.world.spec(&desk.run(&format!("{CREATE} --dry-run")).await.expect(0).out);
+    let file = desk.world.spec(&(desk.run(&format!("{CREATE} --dry-run")).await.expect(0).out + &name_runtime_releases()));
     let stack = desk.run(&format!("export iam-policy -f {file} --state s3://acme --prepare-account -o json")).await.expect(0).out;
     let stack: serde_json::Value = serde_json::from_str(&stack).unwrap();
     desk.world.cloud.add_policy(BOUNDARY, &stack["Resources"]["boundary"].to_string());
+    desk.world.cloud.add_policy(&format!("{BOUNDARY}-runner"), &stack["Resources"]["boundaryrunner"].to_string());
     (desk, format!("create cluster -f {file}"))
+}
+
+/// Without them, a plan warns of the pins.
+fn name_runtime_releases() -> String {
+    let sum = "a".repeat(64);
+    let name =
+        |(name, version)| format!("[releases.{name}]\nversion = '{version}'\nsha256_amd64 = '{sum}'\nsha256_arm64 = '{sum}'\n");
+    [("containerd", "2.3.9"), ("runc", "1.4.4")].map(name).concat()
 }
 
 fn take_advisory_calls(world: &World) -> Vec<String> {
@@ -31,11 +40,11 @@ fn take_advisory_calls(world: &World) -> Vec<String> {
 async fn a_right_production_plan_has_no_warning_and_each_obstacle_has_one() {
     let (desk, create) = prepare().await;
     let fit: Rule =
-        |options| *options = Options { vcpu_quota: 18, spot_quota: 6, address_quota: 3, vpc_quota: 1, ..Options::default() };
+        |options| *options = Options { vcpu_quota: 20, spot_quota: 6, address_quota: 3, vpc_quota: 1, ..Options::default() };
     desk.world.cloud.set_options(fit);
     let _ = desk.run(&create).await.expect(0).silent_about("warning").says(&["etcd volume 20 GiB", "Checks passed: On-Demand"]);
     let obstacles: [(Rule, &str); 7] = [
-        (|options| options.vcpu_quota = 17, "vCPUs is 17, with 0 in use; this plan needs 16, and a rolling update 2 more"),
+        (|options| options.vcpu_quota = 19, "vCPUs is 19, with 0 in use; this plan needs 18, and a rolling update 2 more"),
         (|options| options.spot_quota = 5, "Spot vCPUs is 5"),
         (|options| options.address_quota = 2, "network.nat = \"one\""),
         (|options| options.vpc_quota = 0, "L-F678F1CE"),
@@ -45,7 +54,7 @@ async fn a_right_production_plan_has_no_warning_and_each_obstacle_has_one() {
     ];
     for (obstacle, warning) in obstacles {
         desk.world.cloud.set_options(obstacle);
-        let ran = desk.run(&create).await.expect(0).says(&[warning, "Checks failed"]);
+        let ran = desk.run(&format!("{create} --force")).await.expect(0).says(&[warning, "Checks failed"]);
         assert_eq!(ran.out.matches("warning:").count(), 1, "{ran}");
         for (seconds, reason) in [(0, "no identity-based policy"), (3600, "no answer within")] {
             desk.world.cloud.set_options(|options| options.denies_advice_after = Some(Duration::from_secs(seconds)));
@@ -66,7 +75,8 @@ async fn a_right_production_plan_has_no_warning_and_each_obstacle_has_one() {
 
 #[tokio::test(start_paused = true)]
 async fn nothing_is_billed_after_a_denied_launch_or_a_refused_issuer_and_the_fix_continues() {
-    let rules: [(Rule, &str, &str); 2] = [
+    let rules: [(Rule, &str, &str); 3] = [
+        (|options| options.invalid_launch = Some("InvalidBlockDeviceMapping"), "add --force", "--force"),
         (|options| options.required_tag = Some("CostCentre"), "service control policy", "--set tags.CostCentre=a"),
         (|options| options.blocks_public_access = true, "not public", "--set iam.issuer_url=https://issuers.cdn.example.com"),
     ];
@@ -84,6 +94,29 @@ async fn nothing_is_billed_after_a_denied_launch_or_a_refused_issuer_and_the_fix
         let _ = desk.run(&format!("{create} {fix}")).await.expect(0);
         assert_eq!(take_advisory_calls(&desk.world).iter().filter(|call| *call == "ec2:RunInstances").count(), 4);
         let _ = desk.run("update --detailed-exitcode").await.expect(0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_quota_that_is_too_small_without_the_surge_stops_a_new_cluster() {
+    let quotas: [(Rule, u8); 5] = [
+        (|options| options.vcpu_quota = 18, 0),
+        (|options| options.vcpu_quota = 17, 5),
+        (|options| options.spot_quota = 3, 5),
+        (|options| options.address_quota = 2, 5),
+        (|options| options.vpc_quota = 0, 5),
+    ];
+    for (quota, code) in quotas {
+        let (desk, create) = prepare().await;
+        desk.world.cloud.set_options(quota);
+        let before = desk.world.everything().await;
+        for command in [create.clone(), create.replace("create cluster", "apply"), create.replace("create cluster", "reconcile")]
+        {
+            let _ = desk.run(&format!("{command} --force")).await.expect(0).says(&["the quota of"]);
+            let command = if code == 0 { command } else { command + " --yes" };
+            let _ = desk.run(&command).await.expect(code).says(&["the quota of", if code == 0 { "warning" } else { "--force" }]);
+        }
+        assert!(desk.world.everything().await == before);
     }
 }
 

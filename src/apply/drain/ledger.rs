@@ -119,7 +119,7 @@ impl Drains {
         Arc::clone(self.lock().settling.entry(node.to_owned()).or_default())
     }
 
-    pub(super) fn is_forced(&self) -> bool {
+    pub(in crate::apply) fn is_forced(&self) -> bool {
         self.lock().terms.is_forced
     }
 

@@ -27,6 +27,9 @@ pub struct CreateArgs {
     /// The role of a new instance group. Default: node
     #[arg(long, value_name = "ROLE")]
     pub role: Option<String>,
+    /// Create the cluster although a quota seems too small, or EC2 calls a launch invalid
+    #[arg(long)]
+    pub force: bool,
     #[command(flatten)]
     pub apply: ApplyArgs,
     #[command(flatten)]
@@ -66,7 +69,7 @@ pub struct UpdateArgs {
     /// If all members of etcd are lost, give up its data instead of restoring it; all pods are stopped
     #[arg(long, conflicts_with_all = ["plan", "plan_out"])]
     pub empty_etcd: bool,
-    /// Remove machines without waiting for their workloads, or for scripts of before-drain
+    /// Remove machines without waiting for their workloads, or for scripts of before-drain. For a new cluster, pass failed checks
     #[arg(long)]
     pub force: bool,
     #[command(flatten)]

@@ -1,10 +1,12 @@
 //! `create cluster`, `update` and `apply`: one flow, the first revision or a later one.
 
-use std::path::Path;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
+mod next;
 
-use crate::apply::Failure;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+
+use self::next::suggest_next;
 use crate::cli::args::{ApplyArgs, CreateArgs, UpdateArgs, cluster_in, names_group};
 use crate::cli::command::interrupt::stopped_at_once;
 use crate::cli::command::recording::Recording;
@@ -14,21 +16,23 @@ use crate::cli::estimate::{describe_cost, estimate};
 use crate::cli::render::plan::PlanView;
 use crate::cli::render::{json, outcome};
 use crate::cli::session::{Refusal, Session, read_edited};
-use crate::cli::text::{Page, count};
-use crate::operation::{
-    End, Prepared, Report, UpdateRequest, apply_update, prepare_update, prepare_update_with_news, registered,
-};
-use crate::plan::aws::failed_launches::is_client_reason;
+use crate::cli::text::Page;
+use crate::desired::boundary;
+use crate::diagnostic::Diagnostic;
+use crate::operation::{End, Prepared, UpdateRequest, apply_update, prepare_update, prepare_update_with_news, registered};
+use crate::plan::Plan;
 use crate::plan::aws::images::newer::Images;
 use crate::plan::document::Command;
-use crate::plan::{Plan, Work};
 use crate::report::{self, exit};
 use crate::run::{Env, OperationError};
+use crate::store::{CheckedByListing, Location};
 use crate::suggestion::{Suggest, Suggestion, is_pipe};
-use crate::task::NodeTask;
 
 pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal> {
     if names_group(&args.words) {
+        if args.force {
+            return Err(Refusal::Usage("--force is for `create cluster`".into()));
+        }
         return Box::pin(super::group::create(session, args)).await;
     }
     if args.role.is_some() {
@@ -46,13 +50,14 @@ pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refus
     if args.flags != Default::default() {
         return Err(Refusal::Usage("flags write a new spec, and do not go with --file or --plan; use --set instead".into()));
     }
-    let edits = args.set.edits();
+    let (edits, force) = (args.set.edits(), args.force);
     let (own_cas, ca_dir) = (own_cas(session, args.ca_dir.as_deref())?, args.ca_dir.as_deref().map(Path::display));
     if let Some(plan) = &args.apply.plan {
         let request = saved::request(session, plan, Some(Command::Create), None, args.file.as_deref(), &edits).await?;
         let command =
             command_of(plan, Suggest::CreateCluster, args.file.as_deref()).with(set::flags(&edits)).each("--ca-dir", ca_dir);
-        return run(session, UpdateRequest { own_cas, ..request }, args.apply.clone(), &command).await;
+        return run(session, UpdateRequest { own_cas, force, ..request }, args.apply.clone(), &command.flag_if(force, "--force"))
+            .await;
     }
     let file = args.file.unwrap_or_default();
     let command = Suggest::CreateCluster.unnamed().option("-f", file.display()).with(set::flags(&edits)).each("--ca-dir", ca_dir);
@@ -61,7 +66,8 @@ pub async fn create(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refus
     session.refuse_other(&spec, session.typed.name.as_deref())?;
     let spec = Some(spec);
     // `KUBEWRIGHT_CLUSTER` names the cluster that other commands mean; a new one is named by its spec.
-    run(session, UpdateRequest { spec, create: true, own_cas, ..UpdateRequest::default() }, args.apply, &command).await
+    let request = UpdateRequest { spec, create: true, own_cas, force, ..UpdateRequest::default() };
+    run(session, request, args.apply, &command.flag_if(force, "--force")).await
 }
 
 /// `verb` is `update`, or `apply`, which also creates.
@@ -156,6 +162,10 @@ pub(super) async fn run_with_notice(
     if request.create && command.verb() == Suggest::Apply {
         env.command = crate::recorded::mark_as_creation(&env.command);
     }
+    // The state of a new cluster often lies in a new bucket.
+    if request.create && args.yes && matches!(session.global.state, Location::S3 { .. }) {
+        env.objects = Arc::new(CheckedByListing(env.objects));
+    }
     let done = if args.yes {
         apply(session, &env, &request, &args, notice).await
     } else {
@@ -165,8 +175,18 @@ pub(super) async fn run_with_notice(
         (Err(Refusal::Operation(OperationError::Exists { .. })), Some(saved)) if command.verb() == Suggest::Apply => {
             Err(saved.moved(vec!["state: the cluster was created meanwhile".into()]).into())
         }
+        (Err(Refusal::Operation(OperationError::Store(error))), _) if error.is_missing_bucket() && has_stack(&request) => {
+            let next =
+                "deploy the stack that `export iam-policy --prepare-account` prints, which creates it; or correct its name";
+            Err(Diagnostic::new(Diagnostic::from(&OperationError::Store(error)).what).next(next).into())
+        }
         (done, _) => done,
     }
+}
+
+/// A bucket that was created by hand would fail the deployment of that stack.
+fn has_stack(request: &UpdateRequest) -> bool {
+    request.spec.as_ref().is_some_and(|spec| boundary::is_named_by(&spec.cluster))
 }
 
 async fn dry_run(
@@ -308,6 +328,7 @@ async fn apply(
         .of(&planned.as_ref().map_or_else(|| name(request), |(plan, ..)| plan.cluster.clone()))
         .flag_if(request.new_network, "--new-network")
         .flag_if(request.all_addons, "--all-addons")
+        .flag_if(request.force && request.create, "--force")
         .yes();
     let Some(done) = done else {
         return Err(stopped_at_once(session, env, &name(request), &again).await);
@@ -345,7 +366,7 @@ async fn apply(
     if let Some(command) = way_back.filter(|_| !report.outcome.failed.is_empty()) {
         session.next("If the cause remains:", command, None);
     }
-    next(session, &report, &again, request.create);
+    suggest_next(session, &report, &again, request.create);
     Ok(report::exit_code(&report.outcome))
 }
 
@@ -359,29 +380,4 @@ fn name(request: &UpdateRequest) -> String {
         (Some(spec), _) => spec.cluster.name.clone(),
         (None, name) => name.clone().unwrap_or_default(),
     }
-}
-
-fn next(session: &Session<'_>, report: &Report, again: &Suggestion, first: bool) {
-    let cluster = &report.cluster;
-    if report.outcome.is_complete() {
-        let command =
-            if first { Suggest::ExportKubeconfig.of(cluster).to_string() } else { Suggest::Validate.of(cluster).to_string() };
-        return session.next("Next:", report.continuation.as_ref().unwrap_or(&command), None);
-    }
-    if report
-        .outcome
-        .failed
-        .iter()
-        .any(|failed| matches!(&failed.failure, Failure::Ended { reason, .. } if is_client_reason(reason)))
-    {
-        let again = Suggest::Update.of(cluster).flag("--retry").yes();
-        return session.next("Next:", &again, Some("after you have fixed the cause for which AWS terminated the instances"));
-    }
-    if report.outcome.failed.iter().any(|failed| matches!(failed.action.work, Work::Node { task: NodeTask::Configure, .. })) {
-        session.next("If a setting is wrong, correct it in your file, or here:", Suggest::Edit.of(cluster), None);
-    }
-    let place = outcome::goes_on_at(&report.outcome);
-    let skipped = report.outcome.skipped.len();
-    let remark = place.or_else(|| (skipped > 0).then(|| format!("continues with the {} left", count(skipped, "action"))));
-    session.next("Next:", again, remark.as_deref());
 }

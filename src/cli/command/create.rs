@@ -10,6 +10,7 @@ use crate::cli::session::{Refusal, Session};
 use crate::cli::spec_files::{self, OwnFiles, WithAnyKey};
 use crate::cli::ssh_key::{self, GENERATED, Key};
 use crate::cli::starter::{self, Found};
+use crate::cluster::policy::support::warn_of_advisories;
 use crate::cluster::{Cluster, Packages, Runtime};
 use crate::desired::{boundary, roles};
 use crate::diagnostic::Diagnostic;
@@ -64,6 +65,10 @@ pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal>
     let (text, path) = (String::from_utf8_lossy(&bytes).into_owned(), PathBuf::from(format!("{name}.toml")));
     let ca_dir = args.ca_dir.as_deref().map(std::path::Path::display);
     if args.flags.dry_run {
+        // Otherwise the plan says it.
+        if let Some(warning) = load(session, text.as_bytes()).as_ref().and_then(warn_of_advisories) {
+            session.say(&format!("warning: {warning}"));
+        }
         match session.global.output {
             Output::Json => session.show(&serde_json::json!({ "cluster": name, "spec": text }), || session.ui.page())?,
             _ => session.ui.data(&text),
@@ -73,11 +78,11 @@ pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal>
         } else {
             Suggest::CreateCluster.unnamed().option("-f", "FILE").each("--ca-dir", ca_dir)
         };
-        session.next("Save this TOML to a file. Then:", &command, None);
+        session.next("With this spec in FILE:", &command, None);
         return Ok(exit::DONE);
     }
-    let request =
-        UpdateRequest { spec: Some(session.new_spec(&path, bytes)?), create: true, own_cas, ..UpdateRequest::default() };
+    let spec = Some(session.new_spec(&path, bytes)?);
+    let request = UpdateRequest { spec, create: true, own_cas, force: args.force, ..UpdateRequest::default() };
     // A spec that is refused is not written, so that the same command can be typed again with other flags.
     let applies = args.apply.yes && prepare_update(&env, &request).await?.plan.errors.is_empty();
     if applies {
@@ -91,7 +96,7 @@ pub async fn run(session: &Session<'_>, args: CreateArgs) -> Result<u8, Refusal>
         session.say(&format!("--yes writes the spec to {}; --dry-run prints it.", path.display()));
     }
     let command = Suggest::CreateCluster.of(&name).with(&session.typed.spec_flags).each("--ca-dir", ca_dir);
-    change::run(session, request, ApplyArgs { yes: applies, ..args.apply }, &command).await
+    change::run(session, request, ApplyArgs { yes: applies, ..args.apply }, &command.flag_if(args.force, "--force")).await
 }
 
 /// The spec that the flags and `--set` describe. It has the upstream containerd, if its machines can get that.
@@ -162,6 +167,9 @@ async fn find(session: &Session<'_>, env: &Env, name: &str, flags: &SpecFlags, k
             )));
         }
         session.say(&format!("Zones: {}", zones.join(", ")));
+    }
+    if let (true, [first, ..], 1..3) = (flags.production, zones.as_slice(), zones.len()) {
+        session.say(&format!("warning: with fewer than three zones, {first} holds etcd's quorum, and its loss stops the API."));
     }
     let region = zones.first().map_or("", |zone| starter::region(zone));
     let mut dns_zone =

@@ -41,6 +41,16 @@ impl Posted {
     }
 }
 
+fn build_metadata_options(hop_limit: u8) -> InstanceMetadataOptionsRequest {
+    InstanceMetadataOptionsRequest::builder()
+        .http_endpoint(InstanceMetadataEndpointState::Enabled)
+        .http_tokens(HttpTokensState::Required)
+        // An account's default may enable them, and then a tag key with `/` fails the launch.
+        .instance_metadata_tags(InstanceMetadataTagsState::Disabled)
+        .http_put_response_hop_limit(i32::from(hop_limit))
+        .build()
+}
+
 fn build_interface(
     subnet: &Ref,
     groups: &[Ref],
@@ -116,13 +126,6 @@ impl AwsCloud {
     /// `source_dest_check` is a change of its own: the request has no place for it.
     fn build_launch(&self, wanted: &RunInstance) -> Result<RunInstancesFluentBuilder> {
         let interface = build_interface(&wanted.subnet, &wanted.security_groups, wanted.public_address, wanted.ipv6_address)?;
-        let metadata = InstanceMetadataOptionsRequest::builder()
-            .http_endpoint(InstanceMetadataEndpointState::Enabled)
-            .http_tokens(HttpTokensState::Required)
-            // An account's default may enable them, and then a tag key with `/` fails the launch.
-            .instance_metadata_tags(InstanceMetadataTagsState::Disabled)
-            .http_put_response_hop_limit(i32::from(wanted.metadata_hop_limit))
-            .build();
         let profile = wanted.instance_profile.as_ref().map(|name| IamInstanceProfileSpecification::builder().name(name).build());
         let kinds = [ResourceType::Instance, ResourceType::Volume, ResourceType::NetworkInterface];
         let tags: Vec<_> = kinds.into_iter().filter_map(|kind| tagged(kind, &wanted.tags)).collect();
@@ -137,7 +140,7 @@ impl AwsCloud {
             .key_name(&wanted.key_name)
             .network_interfaces(interface)
             .set_block_device_mappings(Some(map_volumes(wanted)))
-            .metadata_options(metadata)
+            .metadata_options(build_metadata_options(wanted.metadata_hop_limit))
             .set_instance_market_options(wanted.spot.then(build_spot_options))
             .set_iam_instance_profile(profile)
             .set_user_data(user_data)
@@ -152,7 +155,9 @@ impl AwsCloud {
             DryLaunch::Template { id, subnet, data } => {
                 let template = sdk::LaunchTemplateSpecification::builder().launch_template_id(known(id).map_err(hole(call))?);
                 let interface = build_interface(subnet, &data.security_groups, data.public_address, data.ipv6_address)?;
-                self.ec2.run_instances().min_count(1).max_count(1).launch_template(template.build()).network_interfaces(interface)
+                let request = self.ec2.run_instances().min_count(1).max_count(1).launch_template(template.build());
+                // A policy that demands IMDSv2 may look only at the request.
+                request.network_interfaces(interface).metadata_options(build_metadata_options(data.metadata_hop_limit))
             }
         };
         // It counts as a read, since it changes nothing.

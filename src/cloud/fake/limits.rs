@@ -43,6 +43,11 @@ impl World {
         if self.options.required_tag.is_some_and(|key| !tags.contains_key(key)) {
             return Err(deny(&RUN_INSTANCES, "not authorized, with an explicit deny in a service control policy"));
         }
-        Ok(())
+        match self.options.invalid_launch {
+            Some(code) => {
+                Err(CloudError { class: ErrorClass::Fatal, code: code.into(), ..deny(&RUN_INSTANCES, "The request is invalid.") })
+            }
+            None => Ok(()),
+        }
     }
 }

@@ -36,6 +36,8 @@ pub struct Options {
     pub instance_quota: usize,
     /// vCPUs of machines that run; every type of the account's catalogue counts (L-1216C47A).
     pub vcpu_quota: u32,
+    /// The code with which dry runs of launches fail.
+    pub invalid_launch: Option<&'static str>,
     /// AWS ends each new machine before it runs, for this reason.
     pub never_runs: Option<&'static str>,
     /// The account is on AWS's free plan: it runs few machine types.
@@ -80,6 +82,7 @@ impl Default for Options {
             address_quota: 5,
             instance_quota: 100_000,
             vcpu_quota: u32::MAX,
+            invalid_launch: None,
             never_runs: None,
             free_plan: false,
             hides_plan: false,

@@ -61,7 +61,7 @@ async fn check_versions(env: &Env, update: &Prepared, hops: &[Hop]) -> Vec<Strin
     let each = hops.iter().map(async |hop| {
         let untested = warn_of_untested_version(hop.to);
         match check_packages(env, &update.cluster, hop.to).await {
-            CheckResult::Failed(missing) => Some(missing),
+            CheckResult::Failed(missing) | CheckResult::Refused(missing) => Some(missing),
             CheckResult::Passed => untested.filter(|warning| !warning.starts_with(UNKNOWN_PATCH)),
             CheckResult::NotChecked(_) => untested,
         }

@@ -41,7 +41,7 @@ pub struct UpdateRequest {
     pub etcd_source: Option<crate::recorded::EtcdSource>,
     /// As [`crate::plan::Options::left_out`].
     pub left_out: Vec<crate::desired::ResourceId>,
-    /// The drains of removed machines wait for no workload and no script.
+    /// The drains of removed machines wait for no workload and no script, and no check stops a new cluster.
     pub force: bool,
     pub staging: Option<Staging>,
     /// The CAs that a new cluster gets in the place of generated ones.

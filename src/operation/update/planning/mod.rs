@@ -297,7 +297,7 @@ pub(crate) async fn make_plan(
     let mut findings = losses.added_to(&findings);
     // A saved plan was checked when it was made.
     if matches!(purpose, Purpose::DryRun | Purpose::Apply) && request.saved.is_none() {
-        findings.checks = Box::pin(checks::run_all(env, opened, &first, catalogue.as_ref())).await;
+        findings.checks = Box::pin(checks::run_all(env, opened, &first, catalogue.as_ref(), request.force)).await;
     }
     let input = Input { findings: &findings, ..input };
     let first = if losses.is_empty() && findings.checks.is_empty() { first } else { plan(input) };

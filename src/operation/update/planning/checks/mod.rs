@@ -1,6 +1,7 @@
 //! Asks whether the account and the package repository can deliver what a plan adds.
 //!
-//! The checks only warn, because they have not met real AWS. A read that fails or is slow gives "not checked".
+//! Only a quota that a new cluster cannot fit into refuses a plan, because the checks have not met real AWS.
+//! A read that fails or is slow gives "not checked".
 
 mod packages;
 mod quotas;
@@ -24,8 +25,8 @@ use crate::run::opened::Opened;
 const LIMIT: Duration = Duration::from_secs(8);
 
 /// What is wrong, if anything. An error says why that is unknown.
-type Finding = Result<Option<String>, Box<dyn std::error::Error + Send + Sync>>;
-type Pending<'a> = Vec<(&'static str, BoxFuture<'a, Finding>)>;
+type Finding<T = String> = Result<Option<T>, Box<dyn std::error::Error + Send + Sync>>;
+type Pending<'a, T = String> = Vec<(&'static str, BoxFuture<'a, Finding<T>>)>;
 
 #[derive(Clone, Copy)]
 struct Subject<'a> {
@@ -36,6 +37,7 @@ struct Subject<'a> {
     plan: &'a Plan,
     /// Those that the plan has read.
     machine_types: &'a [MachineType],
+    is_forced: bool,
 }
 
 impl Subject<'_> {
@@ -48,17 +50,35 @@ impl Subject<'_> {
     }
 }
 
-pub(super) async fn run_all(env: &Env, opened: &Opened, plan: &Plan, catalogue: Option<&Catalogue>) -> Vec<Check> {
+pub(super) async fn run_all(
+    env: &Env,
+    opened: &Opened,
+    plan: &Plan,
+    catalogue: Option<&Catalogue>,
+    is_forced: bool,
+) -> Vec<Check> {
     // A recovery of etcd must not wait.
     if plan.on_hosts || !plan.errors.is_empty() || plan.etcd_source.is_some() {
         return vec![];
     }
     let machine_types = catalogue.map_or(&[][..], |catalogue| &catalogue.machine_types);
-    let subject =
-        Subject { env, cloud: opened.cloud.reader(), cluster: &opened.cluster, state: &opened.state, plan, machine_types };
-    let pending = [quotas::list_checks, rules::list_checks, packages::list_checks].map(|list| list(subject));
+    let subject = Subject {
+        env,
+        cloud: opened.cloud.reader(),
+        cluster: &opened.cluster,
+        state: &opened.state,
+        plan,
+        machine_types,
+        is_forced,
+    };
+    let others = rules::list_checks(subject).into_iter().chain(packages::list_checks(subject)).collect();
+    let (quotas, others) = futures::join!(run_each(quotas::list_checks(subject)), run_each(others));
+    [quotas, others].concat()
+}
+
+async fn run_each<T: Into<CheckResult>>(pending: Pending<'_, T>) -> Vec<Check> {
     let mut running = vec![];
-    for (name, check) in pending.into_iter().flatten() {
+    for (name, check) in pending {
         running.push(async move { Check { name: name.into(), result: run(check).await } });
     }
     join_all(running).await
@@ -73,9 +93,9 @@ pub(in crate::operation) async fn check_packages(env: &Env, cluster: &Cluster, v
     }
 }
 
-async fn run(check: BoxFuture<'_, Finding>) -> CheckResult {
+async fn run<T: Into<CheckResult>>(check: BoxFuture<'_, Finding<T>>) -> CheckResult {
     match tokio::time::timeout(LIMIT, check).await {
-        Ok(Ok(fault)) => fault.map_or(CheckResult::Passed, CheckResult::Failed),
+        Ok(Ok(fault)) => fault.map_or(CheckResult::Passed, Into::into),
         Ok(Err(why)) => CheckResult::NotChecked(why.to_string()),
         Err(_) => CheckResult::NotChecked(format!("no answer within {} s", LIMIT.as_secs())),
     }

@@ -7,6 +7,7 @@ use crate::cluster::rolling::resolve;
 use crate::cluster::{InstanceGroup, Role};
 use crate::desired::ResourceId;
 use crate::observed::limits::{Quota, QuotaUse};
+use crate::plan::checks::CheckResult;
 
 /// Machines of one group that count against one quota.
 struct Demand<'a> {
@@ -18,8 +19,8 @@ struct Demand<'a> {
     role: Role,
 }
 
-pub(super) fn list_checks(subject: Subject<'_>) -> Pending<'_> {
-    let mut pending: Pending<'_> = vec![];
+pub(super) fn list_checks(subject: Subject<'_>) -> Pending<'_, CheckResult> {
+    let mut pending: Pending<'_, CheckResult> = vec![];
     for (quota, demands) in list_demands(subject) {
         if demands.iter().any(|demand| demand.retyped.is_some() || (demand.added > 0 && subject.adds_machines())) {
             match quota {
@@ -49,12 +50,16 @@ fn count_surge(group: &InstanceGroup, size: u32) -> u32 {
 fn list_demands(subject: Subject<'_>) -> BTreeMap<Option<Quota>, Vec<Demand<'_>>> {
     let mut demands = BTreeMap::<_, Vec<_>>::new();
     for (group, launch) in subject.cluster.launches() {
-        let Some(size) = subject.plan.groups.iter().find(|size| size.name == group.name) else { continue };
+        let sizes = match subject.plan.groups.iter().find(|size| size.name == group.name) {
+            Some(size) => [size.have, size.want],
+            None if group.role == Role::Runner => [u32::from(subject.count_created(|id| *id == ResourceId::Runner) == 0), 1],
+            None => continue,
+        };
         let before =
             subject.state.model.launches().find(|(old, was)| old.name == group.name && was.machine_type != launch.machine_type);
         let base = if group.uses_spot() { group.scaling().map_or(0, |scaling| scaling.on_demand_base) } else { u32::MAX };
         for spot in [false, true] {
-            let [have, want] = [size.have, size.want].map(|all| if spot { all.saturating_sub(base) } else { all.min(base) });
+            let [have, want] = sizes.map(|all| if spot { all.saturating_sub(base) } else { all.min(base) });
             if want > 0 {
                 demands.entry(Quota::of_machine(&launch.machine_type, spot)).or_default().push(Demand {
                     machine_type: &launch.machine_type,
@@ -69,7 +74,7 @@ fn list_demands(subject: Subject<'_>) -> BTreeMap<Option<Quota>, Vec<Demand<'_>>
     demands
 }
 
-async fn check_vcpus(subject: Subject<'_>, quota: Quota, demands: Vec<Demand<'_>>) -> Finding {
+async fn check_vcpus(subject: Subject<'_>, quota: Quota, demands: Vec<Demand<'_>>) -> Finding<CheckResult> {
     let mut names = BTreeSet::new();
     for demand in &demands {
         names.extend(demand.retyped.map(|(_, old)| old.to_owned()));
@@ -96,7 +101,7 @@ async fn check_vcpus(subject: Subject<'_>, quota: Quota, demands: Vec<Demand<'_>
     compare(subject, quota, added, surge).await
 }
 
-async fn compare(subject: Subject<'_>, quota: Quota, added: u64, surge: u64) -> Finding {
+async fn compare(subject: Subject<'_>, quota: Quota, added: u64, surge: u64) -> Finding<CheckResult> {
     let QuotaUse { limit, used } = subject.cloud.quota(quota).await?;
     let needed = used + added + surge;
     if needed <= limit {
@@ -110,9 +115,12 @@ async fn compare(subject: Subject<'_>, quota: Quota, added: u64, surge: u64) -> 
         Quota::Vpcs => "name an existing VPC in network.vpc",
         Quota::Vcpus { .. } => "use fewer or smaller machines",
     };
-    Ok(Some(format!(
+    // A live cluster may need the plan for something else, and only a roll needs the surge.
+    let stops = used + added > limit && !subject.state.has_run() && !subject.is_forced;
+    let judge = if stops { CheckResult::Refused } else { CheckResult::Failed };
+    Ok(Some(judge(format!(
         "the quota of {unit} is {limit}, with {used} in use; this plan needs {added}{roll}; {other_way}, or run:  \
          aws service-quotas request-service-quota-increase --region {region} --service-code {service} --quota-code {code} \
          --desired-value {needed}"
-    )))
+    ))))
 }
