@@ -7,10 +7,11 @@ use serde_json::{Value, json};
 
 use crate::lab::defaults::{deploy_stack, type_line, use_keys};
 use crate::lab::scaling::aws;
-use crate::support::cluster::{Cluster, Done};
+use crate::support::cluster::{Cluster, Done, PROGRAM};
 use crate::support::lab::Lab;
 
 const IAM: &str = "arn:aws:iam::123456789012";
+const KMS_KEY: &str = "arn:aws:kms:us-east-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab";
 
 /// alice types them as an administrator, and afterwards has only what the role of operators has. Returns the fifth command.
 pub fn type_preparation(cluster: &mut Cluster<'_>, edits: &[String]) -> &'static str {
@@ -29,9 +30,14 @@ pub fn type_preparation(cluster: &mut Cluster<'_>, edits: &[String]) -> &'static
     assert!(deploy.split(' ').all(|word| advice.contains(word)), "{advice}");
     type_aws(deploy);
     deploy_stack(cluster);
+    cluster.env.push(("KUBEWRIGHT_RUNNER_PROGRAM".into(), PROGRAM.clone()));
     let plan = type_line(cluster, &create.replace(" --yes", ""), &[]).expect(0);
     plan.says(&["Checks passed: On-Demand vCPUs, Elastic IPs, VPCs, VPC Block Public Access, ssh.access, the issuer's bucket, the permissions"]);
-    assert!(!edits.is_empty() || !plan.out.contains("warning"), "{}", plan.out);
+    assert!(
+        !edits.is_empty() || plan.out.matches("warning").count() == plan.out.matches("warning: later patches").count(),
+        "{}",
+        plan.out
+    );
     create
 }
 
@@ -48,15 +54,59 @@ fn resolve(value: &Value) -> Value {
     }
 }
 
+/// The policies that the stack attaches to a role.
+fn list_policies(resources: &Value, role: &str) -> Vec<Value> {
+    let all = resources.as_object().unwrap().values().map(|resource| &resource["Properties"]);
+    let attached = all.filter(|one| one["Roles"].as_array().is_some_and(|roles| roles.contains(&json!({"Ref": role}))));
+    attached.filter_map(|one| one.get("PolicyDocument").cloned()).collect()
+}
+
+fn simulate(own: &[Value], of_resource: &Value, who: &str, action: &str, resource: &str, mut keys: Value) -> Value {
+    keys["aws:PrincipalArn"] = json!(format!("{IAM}:{who}"));
+    let own = Vec::from_iter(own.iter().map(|policy| json!({"name": "own", "policy": policy})));
+    json!({"request": {"principal": keys["aws:PrincipalArn"], "action": action, "contextVariables": keys,
+            "resource": {"resource": resource, "accountId": "123456789012"}},
+        "identityPolicies": own, "resourcePolicy": of_resource, "serviceControlPolicies": [], "resourceControlPolicies": []})
+}
+
+/// Callers who have only exported policies: they assume the roles, and S3 uses the state's KMS key in their name.
+fn list_narrow_simulations(resources: &Value, of_machines: &Value) -> Vec<(Value, bool)> {
+    let document = |name: &str| resources[name]["Properties"]["PolicyDocument"].clone();
+    let mut all = vec![];
+    for (who, own, may) in
+        [("alice", vec![document("assume")], true), ("alice", vec![], false), ("eve", vec![document("assume")], false)]
+    {
+        for role in ["operators", "repair"] {
+            let (trust, arn) =
+                (&resources[role]["Properties"]["AssumeRolePolicyDocument"], &resources[role]["Properties"]["RoleName"]);
+            let arn = format!("{IAM}:role/{}", arn.as_str().unwrap());
+            all.push((simulate(&own, trust, &format!("user/{who}"), "sts:AssumeRole", &arn, json!({})), may));
+        }
+    }
+    let root = json!({"Effect": "Allow", "Principal": {"AWS": format!("{IAM}:root")}, "Action": "kms:*", "Resource": "*"});
+    let of_key = json!({"Version": "2012-10-17", "Statement": [root]});
+    let of_roles = ["operators", "repair", "apply", "plan"].map(|role| (role, list_policies(resources, role)));
+    let boundaries = ["boundary", "boundaryrunner"].map(|name| (name, vec![document(name)]));
+    for (name, own) in of_roles.into_iter().chain(boundaries).chain([("nodes", vec![of_machines["control-plane"].clone()])]) {
+        // Under a Bucket Key, the context is the bucket.
+        for context in ["acme-state", "acme-state/prod.k8s.example.com/etcd/snapshot"] {
+            for action in ["kms:Decrypt", "kms:GenerateDataKey"] {
+                let keys = json!({"kms:ViaService": "s3.us-east-1.amazonaws.com",
+                    "kms:EncryptionContext:aws:s3:arn": format!("arn:aws:s3:::{context}")});
+                let may = (name, action) != ("plan", "kms:GenerateDataKey");
+                all.push((simulate(&own, &of_key, &format!("role/{name}"), action, KMS_KEY, keys), may));
+            }
+        }
+        all.push((simulate(&own, &of_key, &format!("role/{name}"), "kms:Decrypt", KMS_KEY, json!({})), false));
+    }
+    all
+}
+
 /// Each with its expected verdict. The callers' own policies allow everything.
 fn list_simulations(resources: &Value) -> Vec<(Value, bool)> {
-    let ask = |policy: &Value, who: &str, action: &str, resource: String, mut keys: Value| {
-        keys["aws:PrincipalArn"] = json!(format!("{IAM}:{who}"));
-        let own = json!({"name": "all", "policy": {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "*", "Resource": "*"}]}});
-        json!({"request": {"principal": keys["aws:PrincipalArn"], "action": action, "contextVariables": keys,
-                "resource": {"resource": resource, "accountId": "123456789012"}},
-            "identityPolicies": [own], "resourcePolicy": policy, "serviceControlPolicies": [], "resourceControlPolicies": []})
-    };
+    let own = [json!({"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "*", "Resource": "*"}]})];
+    let ask =
+        |policy: &Value, who: &str, action: &str, resource: String, keys| simulate(&own, policy, who, action, &resource, keys);
     let role = |purpose: &str| format!("role/kubewright-prod.k8s.example.com-{purpose}");
     let trust = |purpose: &str| &resources[purpose]["Properties"]["AssumeRolePolicyDocument"];
     let mut all = vec![];
@@ -109,6 +159,7 @@ fn list_simulations(resources: &Value) -> Vec<(Value, bool)> {
 pub fn is_judged(lab: &Lab) {
     let mut cluster = Cluster::new(lab, "prod", true);
     type_preparation(&mut cluster, &[]);
+    cluster.env.push(("KUBEWRIGHT_KMS_KEY".into(), KMS_KEY.into()));
     let export = "kubewright export iam-policy -f prod.toml --state s3://acme-state --prepare-account --github acme/clusters --role-boundary arn:aws:iam::aws:policy/AdministratorAccess";
     let template = type_line(&cluster, export, &[]).expect(0).out;
     assert!(template.len() <= 51_200, "{}", template.len());
@@ -116,7 +167,10 @@ pub fn is_judged(lab: &Lab) {
     let linter = lab.folder.join("cache/venv/bin/cfn-lint");
     Done::of(lab.exec(&[linter.to_str().unwrap(), &cluster.path("iam.json"), &cluster.path("github.json")])).expect(0);
 
-    let simulations = list_simulations(&resolve(&serde_json::from_str(&template).unwrap())["Resources"]);
+    let resources = &resolve(&serde_json::from_str(&template).unwrap())["Resources"];
+    let of_machines = type_line(&cluster, "kubewright export iam-policy -f prod.toml --state s3://acme-state --machines", &[]);
+    let of_machines = serde_json::from_str(&of_machines.expect(0).out).unwrap();
+    let simulations = [list_simulations(resources), list_narrow_simulations(resources, &of_machines)].concat();
     let questions = String::from_iter(simulations.iter().map(|(one, _)| format!("{one}\n")));
     // The simulator drops the condition keys of providers that it does not know.
     fs::write(cluster.path("questions"), questions.replace("token.actions.githubusercontent.com", "accounts.google.com"))

@@ -89,9 +89,11 @@ pub async fn run(session: &Session<'_>, args: &IamPolicyArgs) -> Result<u8, Refu
         None => session.ui.data(&format_template(&template)),
     }
     let fewer = if is_packed || attached == 1 { "" } else { " --pack makes fewer." };
-    session.say(&format!(
-        "Managed policies to attach: {attached}. IAM's default quota is {PER_USER} for a user and {PER_ROLE} for a role.{fewer}"
-    ));
+    if !args.prepare_account {
+        session.say(&format!(
+            "Managed policies to attach: {attached}. IAM's default quota is {PER_USER} for a user and {PER_ROLE} for a role.{fewer}"
+        ));
+    }
     if args.without_keys {
         session.say("These policies read the state and the stored specs, but neither the cluster's keys nor its snapshots.");
     } else if purpose.is_some() {
@@ -123,7 +125,8 @@ fn show_machine_policies(session: &Session<'_>, mut cluster: Cluster, bucket: Op
 fn warn_of_reach(session: &Session<'_>, needs: &Needs<'_>, state: Option<&State>, args: &IamPolicyArgs) {
     let cluster = needs.cluster;
     if cluster.has_zone() && needs.zone_id().is_none() {
-        session.say("The policy covers the cluster's records, and VPC associations, in any hosted zone. Name the zone by its id to narrow that.");
+        let advice = if args.prepare_account { "" } else { " Name the zone by its id to narrow that." };
+        session.say(&format!("The policy covers the cluster's records, and VPC associations, in any hosted zone.{advice}"));
     }
     if needs.boundary().is_some() && cluster.iam.permissions_boundary.is_none() && args.flags == SpecFlags::default() {
         let account = state.map_or("ACCOUNT-ID", |state| &state.account);
@@ -316,6 +319,9 @@ fn advise_deploy(session: &Session<'_>, owner: &str, cluster: &Cluster, size: us
     // Buckets are created in the stack's region.
     if args.prepare_account && !cluster.region().is_empty() {
         command += &format!(" --region {}", cluster.region());
+    }
+    if size > MAX_TEMPLATE {
+        command += " --s3-bucket BUCKET";
     }
     session.next("With this in iam.json, an administrator runs:", &command, None);
 }

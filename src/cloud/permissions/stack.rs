@@ -40,6 +40,13 @@ fn build_machine_role_arn(cluster: &Cluster, role: Role) -> Value {
     build_arn(&format!("role{}{}", roles::path(cluster), roles::name(&cluster.name, cluster.region(), role)))
 }
 
+/// What a trusted person needs to assume the roles `operators` and `repair`.
+pub fn allow_assuming(cluster: &Cluster) -> Value {
+    let path = cluster.iam.role_path.as_deref().unwrap_or("/");
+    let roles = ["operators", "repair"].map(|purpose| build_arn(&format!("role{path}{}", name_role(&cluster.name, purpose))));
+    document(vec![json!({"Effect": "Allow", "Action": "sts:AssumeRole", "Resource": roles})])
+}
+
 fn build_bucket_arn(resource: &str) -> Value {
     json!({"Fn::Sub": format!("arn:${{AWS::Partition}}:s3:::{resource}")})
 }

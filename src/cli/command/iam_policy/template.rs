@@ -7,7 +7,7 @@ use crate::cli::args::{IamPolicyArgs, StackPart};
 use crate::cli::session::{Refusal, Session};
 use crate::cloud::permissions::packing::pack;
 use crate::cloud::permissions::reads::{deny_keys, keep_reads, keep_repairs};
-use crate::cloud::permissions::stack::{Stack, list_administrators, name_role};
+use crate::cloud::permissions::stack::{Stack, allow_assuming, list_administrators, name_role};
 use crate::cloud::permissions::tailored::Needs;
 
 pub(super) fn build(
@@ -28,6 +28,11 @@ pub(super) fn build(
             if kind.starts_with(BOUNDARY) { Default::default() } else { (args.user.as_slice(), roles.as_slice()) };
         // A logical id has only letters and digits.
         resources.insert(kind.replace('-', ""), build_policy(&format!("{owner}-{kind}"), policy, users, roles));
+    }
+    if args.prepare_account {
+        // The roles trust the account, which leaves the decision to the caller's own policies.
+        let policy = build_policy(&format!("{owner}-assume"), &allow_assuming(needs.cluster), &args.user, &roles);
+        resources.insert("assume".into(), policy);
     }
     Ok(
         json!({"AWSTemplateFormatVersion": "2010-09-09", "Description": format!("kubewright for {owner}"), "Resources": resources}),
@@ -80,8 +85,14 @@ fn prepare_account(session: &Session<'_>, needs: &Needs<'_>, args: &IamPolicyArg
         && !args.existing.contains(&StackPart::IssuerBucket)
     {
         stack.add_issuer_bucket(issuer);
+        session.say(&format!("It creates the bucket {} too. If that exists, add --existing issuer-bucket.", issuer.bucket()));
     }
     let operators = name_role(&cluster.name, "operators");
-    session.say(&format!("These may assume the role {operators}, and read the cluster's keys: {}.", people.join(", ")));
+    let keys = if args.existing.contains(&StackPart::StateBucket) { "" } else { ", and read the cluster's keys" };
+    session.say(&format!("These may assume the role {operators}{keys}: {}.", people.join(", ")));
+    session.say(&format!("Whoever of them is no administrator also needs the policy kubewright-{}-assume.", cluster.name));
+    if keys.is_empty() {
+        session.say("Your bucket's own policy decides who reads the cluster's keys; docs/state.md has one.");
+    }
     Ok(stack.finish(args.role_boundary.as_deref()))
 }
