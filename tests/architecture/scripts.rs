@@ -38,7 +38,7 @@ fn scripts_pause_only_in_the_shared_wait() {
         ("lib/settings-kubelet", 1, "a kubelet has to stay up"),
         ("lib/settings-plane", 2, "a Lease expires, and components have to stay up"),
         ("lib/settings-cluster", 1, "an alarm has to stay off"),
-        ("lib/api-port", 2, "requests that are under way, and a reload of the firewall"),
+        ("lib/api-port", 3, "requests that are under way, a reload of the firewall, and the next packet of idle clients"),
         ("lib/require-forwarding", 1, "a TCP handshake"),
         ("lib/swap-static-pod", 1, "the kubelet forgets a pod"),
     ];

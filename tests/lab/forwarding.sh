@@ -12,7 +12,7 @@ for side in 1 2; do
   ip -n $side link set eth0 up
 done
 eval "$firewall"
-ip netns exec 2 timeout 60 systemd-socket-activate --listen=10.9.2.2:6443 --accept true >/dev/null 2>&1 &
+ip netns exec 2 timeout 60 systemd-socket-activate --listen=10.9.2.2:6443 --accept --inetd cat >/dev/null 2>&1 &
 server=$!
 connect() { ip netns exec "$1" timeout 2 bash -c ": </dev/tcp/$2/6443" 2>/dev/null; }
 ip -n 2 link set lo up
@@ -20,7 +20,7 @@ within 30 connect 2 10.9.2.2
 
 # Timers and API servers belong to the machine's own namespace.
 ln -s /bin/true /run/systemd-run
-printf '#!/bin/sh\necho "$*" | grep -qv door\n' >/run/systemctl && chmod +x /run/systemctl
+printf '#!/bin/sh\n[ $1 != is-system-running ] || echo stopping\necho "$*" | grep -qv door\n' >/run/systemctl && chmod +x /run/systemctl
 PATH=/run:$PATH ME=node planes=$(printf '%s\n' 'node True 10.9.2.1' 'peer True 10.9.2.2')
 serves() { :; }
 hand_over() { :; }
@@ -39,8 +39,21 @@ for turn in 1 2 3 4 5; do
   connect 1 10.9.1.1 && status=0 || status=$?
 done
 case $status in 0) echo forwarded ;; 1) echo refused ;; *) echo lost ;; esac
+# This client stays connected, and asks once before and once during the shutdown.
+ask='echo a >&3; timeout 2 head -1 <&3 >/dev/null 2>&1; echo $? >'
+[ "$status" != 0 ] || ip netns exec 1 timeout 30 bash -c "exec 3<>/dev/tcp/10.9.1.1/6443; : >/run/connected; sleep 2; $ask/run/before
+  until [ -e /run/stopping ]; do sleep 0.1; done; $ask/run/during" &
+client=$!
+[ "$status" != 0 ] || within 30 test -e /run/connected
 open_api_port
 iptables-save | grep 6443 || true
+if [ "$status" = 0 ]; then
+  within 30 test -s /run/before
+  sh -c "sleep() { :; }; . $FORWARDS-shutdown"
+  : >/run/stopping
+  wait $client
+  [ "$(cat /run/before /run/during | xargs)" = '0 1' ] || echo 'the forwarded connection has not ended'
+fi
 printf '%s\n' "$saved_rules" | iptables-restore
 iptables -A INPUT ! -i lo -p tcp --syn --dport 6443 -j DROP
 open_api_port
