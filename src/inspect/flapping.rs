@@ -1,6 +1,6 @@
 //! Nodes that keep losing their readiness, from the Events of their kubelets.
 //!
-//! A kubelet counts its Events anew when it starts, so reboots and restarts for an upgrade never add up.
+//! A kubelet counts its Events from zero when it starts, so reboots and restarts for an upgrade never add up.
 
 use std::collections::BTreeMap;
 

@@ -80,7 +80,7 @@ pub(super) async fn find_causes(
     Ok(())
 }
 
-/// The fault of a Node that flaps began with its first outage, so that the wait does not begin anew with each.
+/// The fault of a Node that flaps began with its first outage, so that the wait does not start over with each.
 async fn date_flapping(live: &Connection, machines: &mut [MachineHealth]) {
     let working = machines.iter().find(|machine| machine.role == Role::ControlPlane && machine.works());
     let Some(plane) = working.map(|machine| machine.slot.clone()) else { return };

@@ -31,7 +31,9 @@ pub(crate) fn restore(builder: &mut Builder<'_>) {
         builder.push(action);
     }
     let objects = Vec::from_iter(all.iter().filter(|one| one.breaks() && one.find_slot().is_none() && !is_of_addon(one)));
-    if let Some(plane) = find_plane(builder).filter(|_| !objects.is_empty()) {
+    if !objects.is_empty()
+        && let Some(plane) = find_plane(builder)
+    {
         let action = with_parts(builder, task(NodeTask::RestoreObjects, plane, first.clone()), &objects);
         first.push(action.id.clone());
         builder.push(action);
