@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2034,SC2154
+# shellcheck shell=sh disable=SC2016,SC2034,SC2154
 # Follows lib/api-port in a new network namespace, which is the restarting node. Its client and its peer have namespaces too.
 # Runs the command $firewall. Prints the verdict of an upgrade, what happens to a client in a restart, and the rules that are left.
 set -eu
