@@ -39,9 +39,10 @@ for turn in 1 2 3 4 5; do
   connect 1 10.9.1.1 && status=0 || status=$?
 done
 case $status in 0) echo forwarded ;; 1) echo refused ;; *) echo lost ;; esac
-# This client stays connected, and asks once before and once during the shutdown.
+# This client stays connected, and asks once before and once during the shutdown. On a node, kube-proxy has this rule.
+iptables -A FORWARD -m conntrack --ctstate ESTABLISHED -j ACCEPT
 ask='echo a >&3; timeout 2 head -1 <&3 >/dev/null 2>&1; echo $? >'
-[ "$status" != 0 ] || ip netns exec 1 timeout 30 bash -c "exec 3<>/dev/tcp/10.9.1.1/6443; : >/run/connected; sleep 2; $ask/run/before
+[ "$status" != 0 ] || ip netns exec 1 timeout 30 bash -c "trap : PIPE; exec 3<>/dev/tcp/10.9.1.1/6443; : >/run/connected; sleep 2; $ask/run/before
   until [ -e /run/stopping ]; do sleep 0.1; done; $ask/run/during" &
 client=$!
 [ "$status" != 0 ] || within 30 test -e /run/connected

@@ -139,6 +139,9 @@ async fn it_replaces_a_control_plane_node_within_its_policy_and_status_shows_tha
         }
         let stack: Value = serde_json::from_str(&team.type_line("export iam-policy -o json --state s3://one").await.out).unwrap();
         let boundary = stack["Resources"]["boundaryrunner"].to_string();
+        for command in ["status", "validate"] {
+            let _ = team.run("one", command).await.expect(0);
+        }
         for call in team.world.cloud.log() {
             let covers = |word: &str| {
                 word == call.action

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::BOUNDARY;
+use super::{BOUNDARY, RUNNER_BOUNDARY};
 use crate::cli::args::{IamPolicyArgs, StackPart};
 use crate::cli::session::{Refusal, Session};
 use crate::cloud::permissions::packing::pack;
@@ -23,9 +23,13 @@ pub(super) fn build(
     // IAM lets nobody change the role of a permission set, which assumes that of the operators instead.
     let named = args.role.iter().filter(|name| !(args.prepare_account && name.starts_with("AWSReservedSSO_")));
     let roles = Vec::from_iter(named.map(|name| json!(name)).chain(created));
+    let repair = [json!({"Ref": "repair"})];
     for (kind, policy) in policies {
-        let (users, roles) =
-            if kind.starts_with(BOUNDARY) { Default::default() } else { (args.user.as_slice(), roles.as_slice()) };
+        let (users, roles) = match *kind {
+            RUNNER_BOUNDARY if args.prepare_account => (&[][..], &repair[..]),
+            BOUNDARY | RUNNER_BOUNDARY => Default::default(),
+            _ => (args.user.as_slice(), roles.as_slice()),
+        };
         // A logical id has only letters and digits.
         resources.insert(kind.replace('-', ""), build_policy(&format!("{owner}-{kind}"), policy, users, roles));
     }
@@ -61,7 +65,8 @@ fn prepare_account(session: &Session<'_>, needs: &Needs<'_>, args: &IamPolicyArg
         ));
     }
     let mut stack = Stack::new(cluster, &people);
-    let mut limited = vec![("repair", keep_repairs(needs.policies()))];
+    // The runner's boundary serves that role too. With both, CloudFormation would take the template only from a bucket.
+    let mut limited = Vec::from_iter(needs.build_runner_boundary().is_none().then(|| ("repair", keep_repairs(needs.policies()))));
     if let Some(repository) = &args.github {
         stack.add_pipeline(repository, args.existing.contains(&StackPart::GithubProvider));
         limited.push(("plan", [keep_reads(needs.policies()), vec![deny_keys(bucket, &cluster.name)]].concat()));
