@@ -44,3 +44,7 @@ def install() -> None:
         return answer
 
     service.describe_instances = describe_instances
+    instance = moto("ec2.models.instances").Instance
+    reboot = instance.reboot
+    # EC2 ignores the reboot of a terminated instance, which moto would bring back.
+    instance.reboot = lambda one: None if one.state == "terminated" else reboot(one)
