@@ -172,9 +172,9 @@ pub fn is_judged(lab: &Lab) {
     let of_machines = serde_json::from_str(&of_machines.expect(0).out).unwrap();
     let simulations = [list_simulations(resources), list_narrow_simulations(resources, &of_machines)].concat();
     let questions = String::from_iter(simulations.iter().map(|(one, _)| format!("{one}\n")));
-    // The simulator drops the condition keys of providers that it does not know.
-    fs::write(cluster.path("questions"), questions.replace("token.actions.githubusercontent.com", "accounts.google.com"))
-        .unwrap();
+    // The simulator drops the condition keys of providers that it does not know, and those of KMS's encryption context.
+    let questions = questions.replace("token.actions.githubusercontent.com", "accounts.google.com");
+    fs::write(cluster.path("questions"), questions.replace("kms:EncryptionContext:aws:s3:arn", "aws:UserAgent")).unwrap();
     let mut node = Command::new("node");
     node.arg(lab.folder.join("cache/iam-simulate/simulate.mjs")).stdin(File::open(cluster.path("questions")).unwrap());
     let verdicts = Done::of(node.output().unwrap()).expect(0).out;
