@@ -85,14 +85,16 @@ fn list_narrow_simulations(resources: &Value, of_machines: &Value) -> Vec<(Value
     }
     let root = json!({"Effect": "Allow", "Principal": {"AWS": format!("{IAM}:root")}, "Action": "kms:*", "Resource": "*"});
     let of_key = json!({"Version": "2012-10-17", "Statement": [root]});
+    let mut statements = of_machines["control-plane"]["Statement"].as_array().unwrap().iter();
+    let snapshot = statements.find(|one| one["Sid"] == "SnapshotsWrite").unwrap()["Resource"].as_str().unwrap().replace('*', "1");
     let of_roles = ["operators", "repair", "apply", "plan"].map(|role| (role, list_policies(resources, role)));
     let boundaries = ["boundary", "boundaryrunner"].map(|name| (name, vec![document(name)]));
     for (name, own) in of_roles.into_iter().chain(boundaries).chain([("nodes", vec![of_machines["control-plane"].clone()])]) {
         // Under a Bucket Key, the context is the bucket.
-        for context in ["acme-state", "acme-state/prod.k8s.example.com/etcd/snapshot"] {
+        for context in ["arn:aws:s3:::acme-state", &snapshot] {
             for action in ["kms:Decrypt", "kms:GenerateDataKey"] {
                 let keys = json!({"kms:ViaService": "s3.us-east-1.amazonaws.com",
-                    "kms:EncryptionContext:aws:s3:arn": format!("arn:aws:s3:::{context}")});
+                    "kms:EncryptionContext:aws:s3:arn": context});
                 let may = (name, action) != ("plan", "kms:GenerateDataKey");
                 all.push((simulate(&own, &of_key, &format!("role/{name}"), action, KMS_KEY, keys), may));
             }
