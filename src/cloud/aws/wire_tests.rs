@@ -1,5 +1,7 @@
 //! What really happens on the wire, with the real SDK and a server that misbehaves: answers lost, torn, refused, in HTML.
 
+mod dry_run;
+
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 

@@ -92,3 +92,14 @@ async fn a_new_bucket_may_miss_objects_that_it_has() {
         let _ = team.run("two", "update --detailed-exitcode").await.expect(0);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_bucket_may_also_miss_objects_of_a_first_create() {
+    for every in 2..8 {
+        let team = Team::new(crate::support::world::World::new());
+        team.bucket("one").miss_every(Some(every));
+        team.apply("one", &format!("create cluster -f {}", team.world.spec(SMALL))).await;
+        team.bucket("one").miss_every(None);
+        let _ = team.run("one", "update --detailed-exitcode").await.expect(0);
+    }
+}
