@@ -22,6 +22,7 @@ async fn an_operator_whom_ssh_does_not_let_in_is_told_nothing_harmful() {
         let way = if spec.contains("hosts = ") { "ssh root@10.1.0.1" } else { "ssh.access" };
         let _ = world.run(&["validate"]).await.expect(1).says(&["could not be checked", "unknown", way]);
         let _ = world.run(&["etcd", "status"]).await.expect(1).says(&["is not known"]);
+        let _ = world.run(&["certs", "status"]).await.expect(1).says(&["are not known"]);
         for command in [
             "validate",
             "validate --network",

@@ -8,6 +8,7 @@ use crate::cli::render::table::Table;
 use crate::cli::session::{Refusal, Session};
 use crate::cli::text::{Ink, Page, count, ink};
 use crate::clock::in_words;
+use crate::diagnostic::Diagnostic;
 use crate::operation::{Certificate, CertsReport, Rotation, apply_rotation, certs_status, prepare_rotation, renew_certs};
 use crate::pki::Phase;
 use crate::report::exit;
@@ -29,6 +30,10 @@ async fn status(session: &Session<'_>, args: CertsStatusArgs) -> Result<u8, Refu
     session.show(&report, || page(&report, now, session.global.output == Output::Wide))?;
     for machine in &report.machines {
         machine.silent.iter().for_each(|why| session.say(&format!("{} does not answer: {why}", machine.slot)));
+    }
+    if report.machines.iter().all(|machine| machine.silent.is_some()) {
+        let what = format!("the certificates of {} are not known: no machine answers", report.cluster);
+        return Err(Diagnostic::new(what).next(Suggest::Validate.of(&report.cluster)).into());
     }
     let ended = report.machines.iter().filter_map(|machine| machine.certificates.first()).any(|first| first.until <= now);
     match ended {
