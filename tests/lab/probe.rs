@@ -1,5 +1,6 @@
 //! Somebody who asks ten times a second, in a process of its own, while something is done to the cluster.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -139,17 +140,18 @@ impl Probe {
         )
     }
 
-    /// Failures in their own words, how often each, since a moment.
+    /// Each kind of failure since a moment, with its first and last time, so that the command's log shows which step has caused it.
     fn failures(&self, from: f64) -> Vec<String> {
-        let mut found: Vec<(String, usize)> = vec![];
+        let mut found: BTreeMap<String, Vec<f64>> = BTreeMap::new();
         for asked in self.asked().into_iter().filter(|asked| asked.begun >= from && !asked.at_once) {
             let why = format!("{}{}", if asked.answered { "" } else { "nobody: " }, asked.why);
-            match found.iter_mut().find(|(known, _)| *known == why) {
-                Some((_, count)) => *count += 1,
-                None => found.push((why, 1)),
-            }
+            found.entry(why).or_default().push(asked.begun);
         }
-        found.into_iter().map(|(why, count)| format!("{count} x {why}")).collect()
+        let format_time = |seconds: f64| jiff::Timestamp::from_second(seconds as i64).expect("a time");
+        let describe = |(why, times): (String, Vec<f64>)| {
+            format!("{} x {why}, from {} to {}", times.len(), format_time(times[0]), format_time(times[times.len() - 1]))
+        };
+        found.into_iter().map(describe).collect()
     }
 }
 
