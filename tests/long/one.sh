@@ -74,7 +74,8 @@ run_tests() {
     part) if [ "$names" = test ]; then report "$test" ./test; else report "$test" ./test "$names"; fi ;;
     package)
       start_lab
-      report "$test" ./package --program target/debug/kubewright --try
+      # xz's default level takes minutes for a dev build, which is packed twice.
+      DPKG_DEB_COMPRESSOR_LEVEL=0 report "$test" ./package --program target/debug/kubewright --try
       ;;
     adoption)
       start_lab
