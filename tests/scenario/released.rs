@@ -1,5 +1,6 @@
 //! Clusters that released versions made (`tests/released`): whoever updates kubewright finds them as they were, and has nothing to do.
 
+mod drains;
 mod exports;
 mod fixtures;
 mod formats;
@@ -53,7 +54,7 @@ const ONLY_FOR_WHAT_IS_NEW: &[(&str, &str)] = &[
 ];
 
 /// One folder each.
-pub const CLUSTERS: [&str; 11] = [
+pub const CLUSTERS: [&str; 12] = [
     "0.1.0/public",
     "0.1.0/private",
     "e871d52/features",
@@ -65,6 +66,7 @@ pub const CLUSTERS: [&str; 11] = [
     "af822eb7/adopted",
     "0.2.0/repaired",
     "0.3.0/restricted",
+    "0.4.0/surging",
 ];
 const SCALED: &str = "5f9f559/scaled";
 const STOPPED: &str = "5f9f559/stopped";
@@ -293,7 +295,7 @@ async fn the_policy_of_a_released_version_stays_enough_for_every_command() {
             || ONLY_FOR_WHAT_IS_NEW.iter().any(|(name, _)| *name == call.name());
         assert!(is_known, "{}: released policies lack it; is it OPTIONAL, or for something new?", call.name());
     }
-    for version in thin(["0.1.0", "e871d52", "5f9f559", "af822eb7", "0.2.0", "0.3.0"]) {
+    for version in thin(["0.1.0", "e871d52", "5f9f559", "af822eb7", "0.2.0", "0.3.0", "0.4.0"]) {
         let allowed = allowed_by(version);
         let _ = all_commands(version, move |action| !allowed.contains(action)).await;
     }

@@ -13,7 +13,7 @@ use crate::support::world::{NAME, World};
 /// The actions of the operator's policies. Only the lab's simulator judges resources and conditions.
 pub fn list_actions(stack: &str) -> BTreeSet<String> {
     let stack: Value = serde_json::from_slice(&std::fs::read(folder(stack)).unwrap()).unwrap();
-    let policies = stack["Resources"].as_object().unwrap().iter().filter(|(kind, _)| *kind != "boundary");
+    let policies = stack["Resources"].as_object().unwrap().iter().filter(|(kind, _)| !kind.starts_with("boundary"));
     let statements = policies.flat_map(|(_, policy)| policy["Properties"]["PolicyDocument"]["Statement"].as_array().unwrap());
     statements.flat_map(|one| one["Action"].as_array().unwrap()).map(|action| action.as_str().unwrap().to_owned()).collect()
 }
@@ -22,7 +22,7 @@ pub fn list_actions(stack: &str) -> BTreeSet<String> {
 async fn a_stack_that_was_deployed_stays_enough_from_create_to_delete() {
     let stacks = [("stack-dev.json", "dev"), ("stack-production.json", "prod.k8s.example.com")];
     for (version, (stack, name)) in
-        thin(["af822eb7", "0.2.0", "0.3.0"].into_iter().flat_map(|version| stacks.map(|one| (version, one))))
+        thin(["af822eb7", "0.2.0", "0.3.0", "0.4.0"].into_iter().flat_map(|version| stacks.map(|one| (version, one))))
     {
         let (desk, allowed) = (Desk::new(), list_actions(&format!("{version}/{stack}")));
         desk.world.cloud.fail_with(move |call| (!allowed.contains(&call.action)).then(|| Fault::refused("AccessDenied", "no")));

@@ -30,15 +30,20 @@ pub fn fill_account(account: &mut Account, listing: &Observed, state: &State) {
             account.public_objects.insert(format!("{}/{}", issuer.bucket(), issuer.key(document)), text);
         }
     }
-    for group in &listing.scaling_groups {
+    for group in listing.scaling_groups.iter().chain(&listing.runners) {
         let template = listing.launch_templates.iter().find(|one| group.template.as_ref() == Some(&one.id)).unwrap();
-        let firewall = listing.security_groups.iter().find(|one| one.name.starts_with("node")).unwrap();
+        let role = if group.is_of_runner() { "runner" } else { "node" };
+        let firewall = listing.security_groups.iter().find(|one| one.name.starts_with(role)).unwrap();
+        let profile = listing.profiles.iter().find(|one| one.name.starts_with(role)).unwrap();
         let data = json!({
             "image": state.images.values().next().unwrap().id, "machine_type": group.scaling.machine_types[0],
             "security_groups": [Ref::Known(firewall.id.clone())], "public_address": true, "key_name": listing.key_pairs[0].name,
             "user_data": "", "ca": Ref::Known(String::new()), "root_device": "/dev/xvda", "volume_gib": 60, "volume_kind": "gp3",
-            "volume_tuning": {}, "instance_profile": listing.profiles[1].name, "metadata_hop_limit": 1,
-            "tags": {"kubewright.io/scaled-in": state.uid, "kubewright.io/instance-group": group.instance_group()},
+            "volume_tuning": {}, "instance_profile": profile.name, "metadata_hop_limit": 1,
+            "tags": {
+                "kubewright.io/scaled-in": state.uid, "kubewright.io/role": role,
+                "kubewright.io/instance-group": group.instance_group(),
+            },
         });
         account.scaling.templates.insert(template.id.clone(), (template.clone(), serde_json::from_value(data).unwrap()));
         account.scaling.groups.insert(group.name.clone(), ScalingGroup { desired: group.scaling.min, ..group.clone() });

@@ -11,6 +11,7 @@ use kubewright::store::{Condition, Objects};
 use serde_json::{Value, json};
 
 use super::Team;
+use crate::scenario::released::released;
 use crate::support::beside::scaled;
 use crate::support::sweep::sample;
 use crate::support::world::*;
@@ -321,4 +322,38 @@ async fn the_plan_names_what_the_runner_would_lack() {
         let _ = team.run("one", &create).await.expect(5).says(&[words]);
         assert_eq!(team.world.shape(), World::new().shape());
     }
+}
+
+/// The launcher in a released runner's launch template reads these objects, and types this command.
+#[tokio::test(start_paused = true)]
+async fn a_released_runner_finds_the_program_of_this_release_and_repairs() {
+    let (team, bucket) = (Team::new(released("0.4.0/runner").await), "kubewright-lab");
+    let list_parts = |program: &Value| {
+        let (sha256, parts) = (program["sha256"].as_str().unwrap(), program["parts"].as_u64().unwrap());
+        Vec::from_iter((1..=parts).map(|number| format!("{NAME}/runner/{sha256}.{number:04}")))
+    };
+    team.fill(bucket, team.world.dump().await).await;
+    // The fixture has neither the program's parts nor the key.
+    let parts = list_parts(&team.read_json_in(bucket, "runner/program.json"));
+    let key = format!("{NAME}/secrets/runner.key");
+    team.fill(bucket, parts.iter().chain([&key]).map(|name| (name.clone(), vec![0])).collect()).await;
+    let _ = team.run(bucket, "status").await.expect(0).says(&["has been silent since"]);
+
+    // What is missing is stored again, whichever release this is.
+    for name in [&parts[0], &key] {
+        team.bucket(bucket).delete(name, Condition::Always).await.unwrap();
+    }
+    let (_, machines) = team.list_instances();
+    team.apply(bucket, "update").await;
+    team.assert_settled(bucket).await;
+    assert_eq!(team.list_instances().1, machines);
+
+    let (stored, program) = (team.bucket(bucket).dump(), team.read_json_in(bucket, "runner/program.json"));
+    let bytes = Vec::from_iter(list_parts(&program).iter().flat_map(|name| stored[name].clone()));
+    assert_eq!(program["sha256"], kubewright::digest::sha256(&bytes));
+    assert!(stored.contains_key(&key));
+
+    team.lose_in(bucket, PLANE);
+    team.is_runner.store(true, Ordering::Relaxed);
+    let _ = team.run(bucket, &format!("repair --name {NAME} --yes")).await.expect(0).says(&["Restored from etcd's volume"]);
 }
