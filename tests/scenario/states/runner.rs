@@ -338,6 +338,9 @@ async fn a_released_runner_finds_the_program_of_this_release_and_repairs() {
     let key = format!("{NAME}/secrets/runner.key");
     team.fill(bucket, parts.iter().chain([&key]).map(|name| (name.clone(), vec![0])).collect()).await;
     let _ = team.run(bucket, "status").await.expect(0).says(&["has been silent since"]);
+    // A runner without a report is silent too.
+    let status: Value = serde_json::from_str(&team.run(bucket, "status -o json").await.expect(0).out).unwrap();
+    assert_eq!(status["runner"]["report"], team.read_json_in(bucket, "runner/report.json"), "{status}");
 
     // What is missing is stored again, whichever release this is.
     for name in [&parts[0], &key] {

@@ -90,7 +90,7 @@ impl Kube {
             ["api", "v1", "nodes"] => list(self.nodes.iter().map(|(name, node)| show_node(name, node))),
             ["api", "v1", "nodes", name] => self.nodes.get(*name).map_or(Value::Null, |node| show_node(name, node)),
             ["api", "v1", "pods"] => pods(&|pod| pod.node.as_deref().unwrap_or_default() == last),
-            ["api", "v1", "namespaces", _, "pods"] => pods(&|pod| pod.app == last),
+            ["api", "v1", "namespaces", namespace, "pods"] => pods(&|pod| *namespace == "shop" && pod.app == last),
             [.., "configmaps", "kubewright-drains"] => json!({"data": self.receipts}),
             [.., "persistentvolumeclaims", name] => json!({"spec": {"volumeName": name}}),
             [.., "persistentvolumes", _] => json!({"spec": {"accessModes": ["ReadWriteOnce"]}}),
