@@ -103,10 +103,12 @@ pub fn are_refused_taken_and_given_back(lab: &Lab) {
          StartTransientUnit 'ssa(sv)a(sa(sv))' $name.slice replace 0 0; done; systemctl daemon-reload");
     // What Calico and kube-proxy's IPVS mode leave, beside a set of the host's own.
     worker.sh("for set in cali40this-host cali40s:9gK_d9 KUBE-CLUSTER-IP california; do ipset create $set hash:ip; done; \
-         nft add table arp calico-arp; mkdir /run/nodeagent; sysctl -qw net.netfilter.nf_conntrack_acct=1");
+         nft add table arp calico-arp; mkdir /run/nodeagent; sysctl -qw net.netfilter.nf_conntrack_acct=1; \
+         ip link add vxlan.calico type bridge; mkdir -p /sys/fs/bpf/calico/xdp /sys/fs/bpf/tc/globals /sys/fs/bpf/own");
     applied(&cluster, "update", &without(&spec, "nuc"), &[]).says(&["1 released"]);
     assert_as_before(worker, &before[1]);
     worker.sh("! nft list tables | grep calico");
+    assert_eq!(worker.sh("find /sys/fs/bpf -mindepth 1 -type d"), "/sys/fs/bpf/own\n");
     assert_eq!(
         worker.sh("ipset list -n; sysctl -n net.netfilter.nf_conntrack_acct; test ! -e /run/nodeagent"),
         "california\n0\n"
