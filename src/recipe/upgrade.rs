@@ -86,7 +86,7 @@ pub(crate) fn upgrade(list: &mut List, place: Place<'_>, bundle: Option<&Bundle>
     let restarts_once = control_plane && restarts_once(cluster);
     let version = format!("v{}", cluster.kubernetes);
     let values = list_values(place, bundle, first, restarts_once)?;
-    super::system::runtime(list, cluster, place.group, InstalledRelease::Kept)?;
+    super::system::runtime(list, cluster, place.group, InstalledRelease::Upgraded)?;
     match (&cluster.packages, bundle) {
         (Packages::Apt { .. }, _) => preinstall(list, place)?,
         (Packages::Bundle(_), Some(_)) => fetch(list, place, bundle)?,

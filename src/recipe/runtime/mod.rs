@@ -8,7 +8,7 @@ pub(crate) mod upstream;
 use serde_json::{Value, json};
 
 use super::kubeadm::File;
-use super::steps::body;
+use super::steps::{add_restart_values, body};
 use crate::cluster::{Cluster, InstanceGroup, Runtime, policy};
 use crate::secret::Secret;
 
@@ -50,10 +50,12 @@ pub(crate) fn socket(group: &InstanceGroup) -> &'static str {
     setup(group.settings.runtime).socket
 }
 
-/// What happens to the release of containerd that kubewright has installed on a machine that has joined.
+/// What happens to the release of the runtime that kubewright has installed on a machine that has joined.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum InstalledRelease {
     Kept,
+    /// If it follows Kubernetes, and otherwise kept. The new minor restarts all pods, but the kubelet keeps running.
+    Upgraded,
     /// By that of the spec. This stops the kubelet and all pods.
     Replaced,
 }
@@ -72,12 +74,14 @@ pub(super) fn render_script(
 ) -> Result<String, String> {
     let (runtime, socket) = (group.settings.runtime, socket(group));
     let files = (setup(runtime).files)(cluster)?;
+    let is_upgraded = release == InstalledRelease::Upgraded && setup(runtime).follows_kubernetes;
     let general = json!({
         "runtime": runtime.as_str(), "socket": socket, "apt": cluster.has_apt(), "pause": policy(cluster.kubernetes).sandbox_image(),
         "crictl": format!("runtime-endpoint: {socket}\nimage-endpoint: {socket}\n"), "files": described(&files),
-        "is_containerd": runtime.is_containerd(), "keeps_release": release == InstalledRelease::Kept,
+        "is_containerd": runtime.is_containerd(), "keeps_release": release != InstalledRelease::Replaced,
+        "restarts_static_pods": is_upgraded && group.role.has_static_pods(),
     });
-    let both = [general, (setup(runtime).values)(cluster, group)?];
+    let both = [add_restart_values(cluster, general)?, (setup(runtime).values)(cluster, group)?];
     body(name, both.iter().filter_map(Value::as_object).flat_map(Clone::clone).collect())
 }
 

@@ -7,7 +7,8 @@ use super::super::kubeadm::Place;
 use super::super::steps::Step;
 use super::super::{Bundle, Machine};
 use super::*;
-use crate::cluster::KubernetesVersion;
+use crate::cluster::{KubernetesVersion, Runtime};
+use crate::recipe::scripts_tests::{render_for_stubs, run};
 
 fn cluster(version: &str) -> Cluster {
     let mut cluster = crate::desired::fixture::cluster();
@@ -87,6 +88,42 @@ fn each_member_gets_its_raft_snapshot_before_etcd_3_7_and_no_other_machine_or_ho
                 None => assert_eq!(position("raft-snapshot"), None, "1.{minor} {role:?}"),
             }
         }
+    }
+}
+
+#[test]
+fn only_an_upgrade_of_cri_o_under_static_pods_restarts_them() {
+    for runtime in [Runtime::Containerd, Runtime::UpstreamContainerd, Runtime::CriO, Runtime::Docker] {
+        let mut cluster = cluster("1.34.2");
+        let mut members = cluster.groups_of(Role::Node).next().unwrap().clone();
+        (members.name, members.role) = ("etcd".parse().unwrap(), Role::Etcd);
+        cluster.groups.push(members);
+        cluster.groups.iter_mut().for_each(|group| group.settings.runtime = runtime);
+        for group in &cluster.groups {
+            let restarts = |steps: &[Step]| steps.iter().any(|step| body_of(step).contains("_under_static_pods"));
+            let expected = runtime == Runtime::CriO && group.role != Role::Node;
+            assert_eq!(restarts(&steps(&cluster, group.role, false, None)), expected, "{runtime:?} {:?}", group.role);
+            assert!(!restarts(&super::super::system::system(&cluster, group).unwrap()));
+        }
+    }
+}
+
+#[test]
+fn the_api_server_stops_before_another_minor_of_cri_o_starts_and_is_always_awaited() {
+    let script = render_for_stubs("cri-o/crio-restart.sh.j2", json!({}));
+    let calls = "begin_swaps wait_for_quorum stop_static_pod configure_runtime wait_for resume_api_server wait_for_api_server";
+    let stubs = String::from_iter(calls.split(' ').map(|name| format!("{name}() {{ printf '{name} '; }}\n")));
+    let without_stop = calls.replace("wait_for_quorum stop_static_pod ", "");
+    for (crictl, expected) in [
+        ("echo 'RuntimeVersion:  1.33.13'", calls),
+        ("echo 'RuntimeVersion:  1.34.1'", without_stop.as_str()),
+        ("exit 1", without_stop.as_str()),
+    ] {
+        let text = format!(
+            "{script}{stubs}reconnect_kube_proxy() {{ :; }}\nruntime_version() {{ echo 'crio version 1.34.11'; }}\n\
+             MANIFESTS=.\ntouch etcd.yaml kube-apiserver.yaml\nconfigure_runtime_under_static_pods"
+        );
+        assert_eq!(run(&[("crictl", crictl)], 1, &text), (true, format!("{expected} ")), "{crictl}");
     }
 }
 
