@@ -82,7 +82,8 @@ pub async fn converges_to(life: Life, rig: &Rig, calm: &Calm) -> Result<(), Stri
         return Ok(());
     }
     if !calm.claimed.is_empty() {
-        replay(&rig.world.nodes.inner.asked(), &[])?;
+        let unreachable = rig.postponed.lock().unwrap().clone();
+        replay(&rig.world.nodes.inner.asked(), &Vec::from_iter(unreachable.iter().map(String::as_str)))?;
     }
     machines::secrets_stay_readable(rig)?;
     machines::cas_stay_trusted(rig)?;

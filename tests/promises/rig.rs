@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -23,7 +23,7 @@ use kubewright::task::NodeTask;
 use crate::promises::gate::{Gate, Script, Site, Verdict};
 use crate::promises::objects::GatedObjects;
 use crate::promises::trouble::no_answer;
-use crate::support::world::{Ran, Strict, World, ZONE};
+use crate::support::world::{Ran, Strict, World, ZONE, flat};
 
 /// Longer than any command may take, in virtual time: the longest deadlines of a run, one after the other.
 const DEADLINE: Duration = Duration::from_secs(3 * 3600);
@@ -90,6 +90,8 @@ pub enum Ended {
 pub struct Rig {
     pub world: World,
     pub without: Without,
+    /// Workers that kept their list of control-plane nodes, as a run has told its user.
+    pub postponed: Mutex<Vec<String>>,
     runs: AtomicU64,
     /// The store at `s3://elsewhere`.
     elsewhere: Arc<MemoryObjects>,
@@ -100,7 +102,7 @@ impl Rig {
         let world = World { cloud: start.cloud.fork(), nodes: start.nodes.fork(), ..World::new() };
         world.restore(&start.stored).await;
         let elsewhere = Arc::new(MemoryObjects::in_bucket(world.clock.clone(), "elsewhere"));
-        Self { world, elsewhere, without: Without::Nothing, runs: AtomicU64::new(start.runs) }
+        Self { world, elsewhere, without: Without::Nothing, postponed: Mutex::default(), runs: AtomicU64::new(start.runs) }
     }
 
     /// All instances of the account, as `recover --trust` takes them. Those that a killed run has launched have not joined.
@@ -152,6 +154,9 @@ impl Rig {
                 }
             },
         };
+        if let Some((_, rest)) = flat(&captured.out.text()).split_once("Postponed until the next update: pointing node ") {
+            self.postponed.lock().unwrap().extend(rest.split(' ').next().map(str::to_owned));
+        }
         if std::env::var_os("KUBEWRIGHT_TRACE").is_some() {
             eprintln!("$ {}\n{}{}", args.join(" "), captured.out.text(), captured.err.text());
         }

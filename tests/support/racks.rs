@@ -24,15 +24,16 @@ pub fn apart(count: u32, machine_type: &str) -> String {
     format!("{SMALL}\n[[instance_group]]\nname = 'etcd'\nrole = 'etcd'\ncount = {count}\nmachine_type = '{machine_type}'\n")
 }
 
-/// Replays what machines did, and gives the slots of etcd's members. A cluster is begun on one machine; a live member goes only when nobody is
-/// pointed at it; a host is reset only without its member, and refreshed only while it is drained; in the end everybody is pointed at all that serve.
+/// Replays what machines did, and gives the slots of etcd's members. A cluster is begun on one machine; a live member goes only when no live
+/// machine is pointed at it; a host is reset only without its member, and refreshed only while it is drained; in the end everybody is pointed at all that serve.
 pub fn replay(asked: &[Asked], dead: &[&str]) -> Result<BTreeSet<String>, String> {
     let (mut members, mut planes, mut pointed) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
     let (mut first, mut drained) = (BTreeMap::new(), BTreeSet::new());
     for done in asked.iter().filter(|asked| asked.succeeded == Some(true)) {
         let Asked { task, slot, address, peers, .. } = done;
-        let is_used =
-            pointed.values().any(|at: &&kubewright::cluster::Peers| at.etcd.contains(address) || at.planes.contains(address));
+        let is_used = pointed.iter().any(|(client, at): (&&String, &&kubewright::cluster::Peers)| {
+            !dead.contains(&client.as_str()) && (at.etcd.contains(address) || at.planes.contains(address))
+        });
         let wrong = match task {
             NodeTask::Init | NodeTask::InitEtcd => *first.entry(*task).or_insert(slot) != slot,
             NodeTask::RemoveMember | NodeTask::Drain => is_used && !dead.contains(&slot.as_str()),
