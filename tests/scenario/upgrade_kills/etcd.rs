@@ -20,7 +20,8 @@ fn ha(version: &str) -> String {
 }
 
 /// Slots whose etcd was patched. No member may get the next minor while another one is older than `least`.
-fn patched(tasks: &[Asked], least: EtcdVersion) -> Vec<String> {
+/// The patch of the slot `killed` may be repeated once, because the kill may have left its API server stopped.
+fn patched(tasks: &[Asked], least: EtcdVersion, mut killed: Option<String>) -> Vec<String> {
     let (mut runs, mut slots) = (BTreeMap::<&str, EtcdVersion>::new(), vec![]);
     for asked in tasks.iter().filter(|asked| asked.slot.starts_with("control-plane")) {
         let brings = etcd_version(policy(asked.kubernetes.unwrap()).etcd).unwrap();
@@ -28,7 +29,8 @@ fn patched(tasks: &[Asked], least: EtcdVersion) -> Vec<String> {
         match asked.task {
             NodeTask::Init | NodeTask::JoinControlPlane => drop(runs.insert(&asked.slot, brings)),
             NodeTask::PatchEtcd => {
-                assert!(runs[asked.slot.as_str()] < least, "{asked:?} was new enough");
+                let is_due = runs[asked.slot.as_str()] < least || killed.take_if(|slot| *slot == asked.slot).is_some();
+                assert!(is_due, "{asked:?} was new enough");
                 if done {
                     runs.insert(&asked.slot, least);
                     slots.push(asked.slot.clone());
@@ -59,7 +61,7 @@ async fn all_members_get_their_patch_before_the_next_minor_and_where_they_have_i
         assert_eq!(shown.out.matches(": patch etcd").count(), 3, "{shown}");
         let _ = world.run(&["upgrade", "--to", to, "--yes"]).await.expect(0).says(&["first, one member at a time"]);
         assert_upgraded(&world, to, to).await;
-        assert_eq!(patched(&world.nodes.inner.asked(), least).len(), 3);
+        assert_eq!(patched(&world.nodes.inner.asked(), least, None).len(), 3);
     }
     for (from, to) in [("1.33.6", "1.33.13"), ("1.34.2", "1.36.8")] {
         let world = World::of(&ha(from)).await;
@@ -89,14 +91,16 @@ async fn an_upgrade_that_dies_around_a_patch_is_finished_by_the_next_run() {
                 ran = world.run(&args) => panic!("{what}: it ended by itself\n{ran}"),
                 () = world.nodes.hung.notified() => {}
             }
-            if let Some((NodeTask::PatchEtcd | NodeTask::UpgradeFirst, slot, _)) = world.nodes.victim.lock().unwrap().take() {
-                assert!(world.state().nodes[&slot].upgrade_begun, "{what}: the store does not know of the step");
+            let victim = world.nodes.victim.lock().unwrap().take();
+            if let Some((NodeTask::PatchEtcd | NodeTask::UpgradeFirst, slot, _)) = &victim {
+                assert!(world.state().nodes[slot].upgrade_begun, "{what}: the store does not know of the step");
             }
             let _ = world.run(&["lock", "break", NAME, "--yes"]).await.expect(0);
             let ran = world.run(&args).await;
             assert_eq!(ran.code, 0, "{what}\n{ran}");
             assert_upgraded(&world, to, &what).await;
-            patched(&world.nodes.inner.asked(), least);
+            let killed = victim.filter(|(task, ..)| *task == NodeTask::PatchEtcd).map(|(_, slot, _)| slot);
+            patched(&world.nodes.inner.asked(), least, killed);
         }
     }
 }
@@ -142,7 +146,7 @@ async fn a_bundle_without_the_image_stops_the_hop_and_force_goes_on_without_it()
     bundle(&root.join("new"), to, &["3.6.5-0", "3.5.33-0"]);
     let _ = world.run(&args).await.expect(0).says(&["etcd: 3.5.24 -> 3.5.33-0 first", "etcd: 3.5.33 -> 3.6.5-0"]);
     let _ = world.run(&[&args[..], &["--yes"]].concat()).await.expect(0);
-    assert_eq!(patched(&world.nodes.inner.asked(), least).len(), 3);
+    assert_eq!(patched(&world.nodes.inner.asked(), least, None).len(), 3);
 }
 
 #[test]
