@@ -295,3 +295,14 @@ async fn a_group_that_shrinks_to_larger_machines_gets_those_first() {
     assert_eq!((machines(&world).len(), count(&world, "web").1), (3, 8));
     let _ = world.settled().await;
 }
+
+/// `web` has the first two machines and works everywhere, so its pods end the watch of the first machine.
+#[tokio::test(start_paused = true)]
+async fn a_workload_that_is_not_on_the_first_machines_keeps_its_last_pod_if_the_new_ones_crash() {
+    for line in ["upgrade --to 1.34.3 --yes", "rolling-update --patch --yes", ROLL] {
+        let apps = [web(2), failing(App::new("worker", Kind::Deployment, 2), Fault::Crash)];
+        let world = running(&spec(4, "wait_for_pods = '1m'"), &apps).await;
+        let _ = world.enter(line).await.expect(1).says(&["Deployment shop/worker"]);
+        assert_eq!(count(&world, "worker").0, 1, "{line}");
+    }
+}

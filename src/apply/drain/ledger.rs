@@ -29,8 +29,6 @@ pub struct Terms {
     pub is_abort: bool,
     /// It replaces dead machines, which nothing that another drain owes may delay.
     pub is_repair: bool,
-    /// The machines that do not leave come back changed.
-    pub is_in_place: bool,
     /// The Nodes that leave.
     pub outdated: Arc<BTreeSet<String>>,
 }
@@ -40,8 +38,8 @@ struct Ledger {
     terms: Terms,
     /// By slot, what a roll knows of a machine's successor.
     rooms: BTreeMap<String, Room>,
-    /// By group, the Nodes whose drain has shown that their pods work elsewhere.
-    proven: BTreeMap<String, BTreeSet<String>>,
+    /// The groups in which a drain has shown that its pods work elsewhere.
+    proven: BTreeSet<String>,
     /// Nodes whose drain had no workload to wait for.
     empty: BTreeSet<String>,
     blamed: BTreeSet<String>,
@@ -64,7 +62,7 @@ impl Drains {
     }
 
     pub fn is_proven(&self, group: &str) -> bool {
-        self.lock().proven.contains_key(group)
+        self.lock().proven.contains(group)
     }
 
     pub fn was_empty(&self, node: &str) -> bool {
@@ -87,7 +85,7 @@ impl Drains {
     }
 
     pub(super) fn note_proven(&self, request: &Request) {
-        self.lock().proven.entry(request.group.clone()).or_default().insert(request.node.clone());
+        self.lock().proven.insert(request.group.clone());
     }
 
     pub(super) fn note_empty(&self, node: &str) {
@@ -148,9 +146,6 @@ impl Drains {
         let size =
             fleet.cluster.group(group).map_or(0, |group| group.scaling().map_or(group.slot_count(), |scaling| scaling.min));
         let (surge, unavailable) = resolve(size, settings.max_surge, settings.max_unavailable);
-        let proven = ledger.proven.get(group).map_or(0, BTreeSet::len);
-        // In place, the first machine's pods move to unchanged machines. Only those of the second one can try a changed machine.
-        let comes_back = ledger.terms.is_in_place && !ledger.terms.outdated.contains(node);
         Some(Request {
             node: node.to_owned(),
             group: group.to_owned(),
@@ -158,8 +153,7 @@ impl Drains {
             room: Room::Now,
             limit: Time::from(limit) * Time::from(fleet.cluster.timeout_factor),
             drain_timeout: Time::from(settings.drain_timeout),
-            soak: if proven == 0 { SOAK } else { 0 },
-            keeps_last_pod: proven <= usize::from(comes_back),
+            soak: if ledger.proven.contains(group) { 0 } else { SOAK },
             surges_singles: settings.single_replicas == SingleReplicas::Surge,
             successors: Successors { group: Some(group.to_owned()), most: surge.saturating_add(unavailable) as usize },
             outdated: Arc::clone(&ledger.terms.outdated),

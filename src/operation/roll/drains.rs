@@ -24,7 +24,6 @@ pub(crate) fn exchange(rollout: &Rollout, world: &World, view: &mut View) {
         is_forced: request.force,
         is_abort: request.abort,
         is_repair: request.is_repair || request.dead,
-        is_in_place: rollout.is_in_place(),
         outdated: Arc::new(list_replaced(rollout, view)),
     });
 }

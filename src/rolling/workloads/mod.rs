@@ -25,7 +25,7 @@ use super::Time;
 
 /// With the value `false` on a workload or its pods, this annotation exempts the workload from the rule.
 pub const WAIT: &str = "kubewright.io/wait";
-/// Seconds for which the pods of a group's first machine must stay Ready.
+/// Seconds for which the pods of a group's first machine must stay Ready, and another pod before a workload's last old one leaves.
 pub const SOAK: Time = 30;
 
 /// What is asked about one Node.
@@ -41,8 +41,6 @@ pub struct Request {
     pub drain_timeout: Time,
     /// Seconds for which new pods must stay Ready.
     pub soak: Time,
-    /// No changed machine of the group has run evicted pods yet, so a workload's last old pod stays until another one has lasted.
-    pub keeps_last_pod: bool,
     /// A Deployment with one replica gets its new pod before the old one is evicted.
     pub surges_singles: bool,
     pub successors: Successors,

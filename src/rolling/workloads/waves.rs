@@ -120,10 +120,11 @@ impl<'a> Drain<'a> {
         let staying = if has_own_pace { 1 } else { tally.count_staying() };
         let mut size = tally.serving.saturating_sub(staying);
         // A new pod may crash soon after it is Ready, and the last old one could not be brought back.
+        // That holds on every machine, because the pods of a group's first machine prove nothing about other workloads.
         let has_lasted = |pod: &Pod| pod.has_served(SOAK, self.survey.now);
         let has_returned = |pod: &Pod| pod.node == self.request.node && pod.created > self.progress.since;
         let is_other = |pod: &&Pod| !has_returned(pod) && here.iter().all(|paced| paced.uid != pod.uid);
-        if self.request.keeps_last_pod && !tally.workload.pods.iter().filter(is_other).any(has_lasted) {
+        if !tally.workload.pods.iter().filter(is_other).any(has_lasted) {
             size = size.min(here.len().saturating_sub(1));
         }
         here.retain(|pod| tally.find_unready_below(pod).is_none());
