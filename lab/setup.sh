@@ -26,6 +26,8 @@ export CARGO_TARGET_DIR="$PWD/target"
 export RUSTC_WRAPPER=${RUSTC_WRAPPER:-$PWD/lab/skip-unused-code}
 export PATH="$PWD/target/debug:$PATH"
 unset AWS_PROFILE AWS_SESSION_TOKEN AWS_ENDPOINT_URL
+# What you have set for your own clusters must not reach the tests.
+unset KUBEWRIGHT_{STATE,CLUSTER,BUNDLE,OFFLINE,KMS_KEY,TARGET_KMS_KEY,SSH_KEY,SSH_PASSPHRASE,ALLOW_PROXY_COMMAND,CHECKIP_URL}
 export AWS_ACCESS_KEY_ID=lab AWS_SECRET_ACCESS_KEY=lab AWS_REGION=us-east-1 AWS_EC2_METADATA_DISABLED=true
 
 # The lab's version of Kubernetes. conda-forge has 1.34.3, and the lab can build 1.34.2 from source. The release servers have both.
