@@ -48,6 +48,8 @@ pub struct View {
     pub balanced: bool,
     /// The cluster's name, if the roll is part of `update` or `reconcile`, which have no --abort.
     pub in_update: Option<String>,
+    /// The command is `delete instance`. It has no --abort, and that of `rolling-update` would continue its drain.
+    pub deletes_one: bool,
 }
 
 /// An instance group and how its machines are replaced.
@@ -223,14 +225,17 @@ impl View {
 
     /// What to type to give up.
     pub(super) fn abort_flag(&self) -> String {
-        self.in_update
-            .as_ref()
-            .map_or_else(|| "--abort".into(), |name| Suggest::RollingUpdate.of(name).flag("--abort").yes().to_string())
+        let command = match &self.in_update {
+            Some(name) => Suggest::RollingUpdate.of(name),
+            None if self.deletes_one => Suggest::RollingUpdate.of_this_cluster(),
+            None => return "--abort".into(),
+        };
+        command.flag("--abort").yes().to_string()
     }
 
     /// The end of a piece of advice. An upgrade cannot be given up.
     pub(super) fn or_abort(&self) -> String {
-        if self.to.is_none() { format!("; or {}", self.abort_flag()) } else { String::new() }
+        if self.to.is_none() && !self.deletes_one { format!("; or {}", self.abort_flag()) } else { String::new() }
     }
 
     /// What to do about a machine or a member that is not well.

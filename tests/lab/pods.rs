@@ -8,6 +8,7 @@ use crate::support::lab::Lab;
 use crate::support::machine::machines;
 
 const ORDINARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/lab/workloads/ordinary.yaml");
+const HALF_BROKEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/half_broken.yaml");
 const ROLL: [&str; 4] = ["rolling-update", "--all", "--instance-group", "nodes"];
 /// Only the first workers have this image.
 const RARE: &str = "registry.example.com/shop:1";
@@ -36,6 +37,23 @@ fn assert_no_trace(cluster: &Cluster<'_>) {
     assert!(!receipts.contains("debts"), "{receipts}");
 }
 
+/// One of two replicas crashes, and so will every new pod. The other one still has the old value of a ConfigMap.
+fn keep_last_working_pod(cluster: &Cluster<'_>) {
+    cluster.kubectl(&["create", "configmap", "half", "--from-literal=LIFE=10h"]);
+    cluster.kubectl(&["apply", "--filename", HALF_BROKEN]);
+    cluster.kubectl(&["wait", "deployment/half", "--for=condition=Available", "--timeout=120s"]);
+    let list_owned = || cluster.kubectl(&["get", "pods", "--selector=app=half,pod-template-hash", "--output=name"]);
+    let steady = list_owned();
+    cluster.kubectl(&["patch", "configmap", "half", "--patch", r#"{"data": {"LIFE": "8s"}}"#]);
+    cluster.kubectl(&["scale", "deployment", "half", "--replicas=2"]);
+
+    run(cluster, &ROLL).expect(1).says(&["Deployment default/half", "its old pod still serves"]);
+    run(cluster, &["rolling-update", "--abort"]).expect(0);
+    assert!(list_owned().contains(steady.trim()), "{steady} has served throughout, and has its owner again");
+    assert_no_trace(cluster);
+    cluster.kubectl(&["delete", "deployment", "half"]);
+}
+
 pub fn keep_serving(lab: &Lab) {
     let before = account(lab);
     let cluster = Cluster::real(lab, "pods", false);
@@ -58,6 +76,7 @@ pub fn keep_serving(lab: &Lab) {
     assert_no_trace(&cluster);
 
     cluster.kubectl(&["delete", "deployment", "till", "single"]);
+    keep_last_working_pod(&cluster);
     deploy(&cluster, "single", "lab.local/toolbox:1", 1);
     cluster.kubectl(&["apply", "--filename", ORDINARY]);
     cluster.kubectl(&["run", "debug", "--image=lab.local/toolbox:1", "--", "serve"]);

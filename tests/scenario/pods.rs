@@ -1,5 +1,6 @@
 //! No drain takes a working workload down.
 
+mod flaky;
 mod forecast;
 mod ordinary;
 mod seeds;
@@ -11,7 +12,7 @@ use kubewright::task::NodeTask;
 
 use crate::scenario::rolling::machines;
 use crate::support::beside::scaled;
-use crate::support::kube::{App, Fault, Kind};
+use crate::support::kube::{App, Fault, Kind, Kube};
 use crate::support::racks::rack;
 use crate::support::sweep::{sample, thin};
 use crate::support::world::*;
@@ -43,6 +44,17 @@ fn failing(app: App, fault: Fault) -> App {
 /// The fewest Ready pods that a workload has had, and those that it has now.
 fn count(world: &World, app: &str) -> (usize, usize) {
     world.kube(|kube| (kube.least[app], kube.count_ready(app)))
+}
+
+/// Runs the command, and changes the cluster as soon as a pod has been evicted.
+async fn enter_and_meddle(world: &World, line: &str, meddle: impl FnOnce(&mut Kube)) -> Ran {
+    let meddling = async {
+        while world.kube(|kube| kube.removed.is_empty()) {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+        world.kube(meddle);
+    };
+    tokio::join!(world.enter(line), meddling).0
 }
 
 fn update(world: &World, text: &str) -> String {
@@ -294,15 +306,4 @@ async fn a_group_that_shrinks_to_larger_machines_gets_those_first() {
     assert_eq!(tasks[..first_cordon].iter().filter(|task| **task == NodeTask::JoinWorker).count(), 2, "{tasks:?}");
     assert_eq!((machines(&world).len(), count(&world, "web").1), (3, 8));
     let _ = world.settled().await;
-}
-
-/// `web` has the first two machines and works everywhere, so its pods end the watch of the first machine.
-#[tokio::test(start_paused = true)]
-async fn a_workload_that_is_not_on_the_first_machines_keeps_its_last_pod_if_the_new_ones_crash() {
-    for line in ["upgrade --to 1.34.3 --yes", "rolling-update --patch --yes", ROLL] {
-        let apps = [web(2), failing(App::new("worker", Kind::Deployment, 2), Fault::Crash)];
-        let world = running(&spec(4, "wait_for_pods = '1m'"), &apps).await;
-        let _ = world.enter(line).await.expect(1).says(&["Deployment shop/worker"]);
-        assert_eq!(count(&world, "worker").0, 1, "{line}");
-    }
 }

@@ -91,7 +91,9 @@ impl<'a> Driver<'a> {
     /// Two drains may share a workload. So edits are made one move at a time, each by a survey that has seen all earlier ones.
     async fn make_move(&mut self) -> Result<Then, Unanswered> {
         let edited = *self.world.drains.edits.lock().await;
-        let last = self.last.take();
+        // On the way back nothing is reused, because a flapping pod is deleted only if a survey sees it while it is not Ready.
+        let has_failed = |last: &Survey| last.receipts.get(&self.request.node).is_some_and(|receipt| receipt.failure.is_some());
+        let last = self.last.take().filter(|last| !has_failed(last));
         let mut next = self.decide(last.as_ref().map_or(Freshness::Whole, Freshness::Since)).await?;
         if next.edits.is_empty() && matches!(next.then, Then::Wait { .. }) {
             return Ok(next.then);

@@ -198,7 +198,7 @@ async fn remove_traces(world: &World, fleet: &Arc<Fleet>, marks: &[Mark], is_com
     let mut edits = lift_marks(marks, &parse::read_nodes(&api.get(NODES)));
     for (node, receipt) in parse::read_receipts(&api.get(&path_of_receipts())).into_iter().filter(|_| is_complete) {
         // What a drain without the rule has passed over is no longer owed.
-        if world.drains.forgives(fleet, &receipt.group) {
+        if receipt.is_paid || world.drains.forgives(fleet, &receipt.group) {
             edits.extend(receipt.close(&node));
         } else {
             edits.extend(receipt.restore_released());

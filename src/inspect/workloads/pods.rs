@@ -10,13 +10,14 @@ use crate::rolling::workloads::{Affinity, Node, Obstacle, Owner, Placement, Pod,
 
 const AFFINITY: &str = "/spec/affinity/nodeAffinity/requiredDuringSchedulingIgnoredDuringExecution";
 
-/// The pods of a list, without those that have finished.
+/// The pods of a list, without those that have finished. A StatefulSet's terminating pod stays, because its replacement needs its name.
 pub fn read_pods(pods: &Value) -> Vec<Pod> {
-    list(pods, "/items")
-        .iter()
-        .filter(|pod| !matches!(text(pod, "/status/phase"), "Succeeded" | "Failed"))
-        .map(read_pod)
-        .collect()
+    let has_finished = |pod: &Value| matches!(text(pod, "/status/phase"), "Succeeded" | "Failed");
+    let holds_name = |pod: &Value| {
+        pod.pointer("/metadata/deletionTimestamp").is_some()
+            && read_controller(pod).is_some_and(|owner| owner.kind == "StatefulSet")
+    };
+    list(pods, "/items").iter().filter(|pod| !has_finished(pod) || holds_name(pod)).map(read_pod).collect()
 }
 
 /// The pod that a DaemonSet should have on a Node. `None`: it is deleted, exempt, or not scheduled there.
@@ -58,6 +59,7 @@ fn read_pod(pod: &Value) -> Pod {
         created: time(pod, "/metadata/creationTimestamp").unwrap_or_default(),
         ready_since: ready.map(|ready| time(ready, "/lastTransitionTime").unwrap_or_default()),
         is_terminating: pod.pointer("/metadata/deletionTimestamp").is_some(),
+        finalizers: list(pod, "/metadata/finalizers").iter().filter_map(Value::as_str).map(clean).collect(),
         crashes: list_statuses(pod).filter_map(read_crashes).max(),
         obstacle,
         why: clean(&why),

@@ -59,6 +59,7 @@ pub(crate) fn view(rollout: &Rollout, state: &State, seen: &Seen, memory: &mut M
         restarts_once: rollout.restarts_once,
         refreshes: rollout.refreshes(),
         balanced: rollout.observed.behind_balancer().is_some(),
+        deletes_one: rollout.request.instance.is_some(),
         in_update: (rollout.request.dead || rollout.request.staging.is_some()).then(|| rollout.cluster.name.clone()),
         ..View::default()
     };

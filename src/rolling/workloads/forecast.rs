@@ -134,6 +134,8 @@ impl Outlook {
         for owner in self.pods.iter().filter(|pod| pod.serves()).filter_map(Pod::guess_workload) {
             *replicas.entry(owner).or_default() += 1;
         }
+        let failing = self.pods.iter().filter(|pod| !pod.serves() && !pod.is_terminating && !pod.node.is_empty());
+        let half_broken = BTreeSet::from_iter(failing.filter_map(Pod::guess_workload));
         let nodes = BTreeMap::from_iter(self.nodes.iter().map(|node| (&node.name, node)));
         let open = Vec::from_iter(self.nodes.iter().filter(|node| node.is_ready && !node.is_cordoned));
         let (mut singles, mut movable, mut without_room) = (vec![], false, vec![]);
@@ -141,13 +143,14 @@ impl Outlook {
             let Some(owner) = pod.guess_workload() else { continue };
             let may_surge = owner.kind == "Deployment" && pod.exclusive_claims.is_empty();
             let group = nodes.get(&pod.node).and_then(|node| node.group.as_ref());
+            let surges = half_broken.contains(&owner) || group.is_some_and(|group| self.surging.contains(group));
             let is_single = replicas.get(&owner) == Some(&1);
             if self.returning.contains(&pod.node) && !open.iter().any(|node| node.name != pod.node && pod.placement.fits(node)) {
                 // One that is pinned beside its peers leaves them serving.
                 if is_single || !pod.placement.is_pinned_to(&pod.node) {
                     without_room.push(owner.to_string());
                 }
-            } else if is_single && !(may_surge && group.is_some_and(|group| self.surging.contains(group))) {
+            } else if is_single && !(may_surge && surges) {
                 movable |= may_surge;
                 singles.push(owner.to_string());
             }

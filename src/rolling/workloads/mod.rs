@@ -4,6 +4,7 @@
 //! 2. A [`Receipt`] in the cluster notes how many Ready pods each of its workloads has. So a killed run forgets nothing.
 //! 3. Pods leave in waves. `kubectl drain` takes the rest: single replicas, Jobs, and pods that were broken before.
 //! 4. The machine stays until each workload has its Ready pods again. Otherwise it returns to service.
+//! 5. The receipt stays until those pods have lasted.
 
 mod edit;
 pub mod forecast;
@@ -25,7 +26,7 @@ use super::Time;
 
 /// With the value `false` on a workload or its pods, this annotation exempts the workload from the rule.
 pub const WAIT: &str = "kubewright.io/wait";
-/// Seconds for which the pods of a group's first machine must stay Ready, and another pod before a workload's last old one leaves.
+/// Seconds for which a pod must stay Ready to count as having lasted.
 pub const SOAK: Time = 30;
 
 /// What is asked about one Node.
@@ -155,7 +156,7 @@ impl From<Then> for Move {
 
 pub fn next_move(request: &Request, progress: &Progress, survey: &Survey) -> Move {
     let drain = Drain { request, progress, survey };
-    match survey.receipts.get(&request.node) {
+    match survey.receipts.get(&request.node).filter(|receipt| !receipt.is_paid || request.goal == Goal::Settle) {
         Some(receipt) if receipt.failure.is_some() => drain.take_back(receipt),
         Some(receipt) if request.goal == Goal::Settle => drain.settle(receipt),
         Some(receipt) if progress.is_emptied => drain.confirm(receipt),

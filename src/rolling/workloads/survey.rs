@@ -67,7 +67,7 @@ pub struct Workload {
     pub selector: String,
     /// Why its controller creates no pod, if it says so.
     pub complaint: Option<String>,
-    /// On all Nodes, without those that have finished.
+    /// On all Nodes, without those that have finished and are in nobody's way.
     pub pods: Vec<Pod>,
 }
 
@@ -103,6 +103,7 @@ pub struct Pod {
     /// `None`: it is not Ready.
     pub ready_since: Option<Time>,
     pub is_terminating: bool,
+    pub finalizers: Vec<String>,
     /// How often its containers have crashed, and when for the last time.
     pub crashes: Option<(u32, Time)>,
     pub obstacle: Obstacle,
@@ -149,6 +150,8 @@ pub struct Receipt {
     pub released: Vec<Released>,
     /// Why the machine returns to service.
     pub failure: Option<String>,
+    /// The drain is over, but some pods have only just become Ready. If one of them fails, the next drain waits for it.
+    pub is_paid: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -220,7 +223,11 @@ impl Pod {
         if self.name.is_empty() {
             return format!("its controller has created no pod on {}", self.target);
         }
-        let state = if self.is_terminating { "is still terminating".into() } else { format!("is not ready: {}", self.why) };
+        let state = match self.finalizers.join(", ") {
+            _ if !self.is_terminating => format!("is not ready: {}", self.why),
+            finalizers if finalizers.is_empty() => "is still terminating".into(),
+            finalizers => format!("is still terminating, and has the finalizer {finalizers}"),
+        };
         format!("pod {}{place} {state}", self.name)
     }
 }

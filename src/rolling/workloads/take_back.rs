@@ -1,7 +1,7 @@
 //! The way back: the machine returns to service, and the pods that have failed elsewhere start again.
 
 use super::tally::{Lack, Tally};
-use super::{Drain, Edit, Goal, Mark, Move, Node, Obstacle, Pod, Receipt, Then};
+use super::{Drain, Edit, Goal, Mark, Move, Node, Obstacle, Pod, Receipt, SOAK, Then};
 use crate::rolling::Time;
 
 pub(super) const HALTED: &str = "the drain of another machine has failed";
@@ -25,7 +25,8 @@ impl<'a> Drain<'a> {
 
     /// The failure is saved first, so that a run that is killed on the way back is continued on it.
     pub(super) fn give_up(self, receipt: &Receipt, why: String, blamed: Option<&str>) -> Move {
-        let failed = Receipt { failure: Some(why), last_wave: self.survey.now, released: vec![], ..receipt.clone() };
+        let failed =
+            Receipt { failure: Some(why), last_wave: self.survey.now, released: vec![], is_paid: false, ..receipt.clone() };
         let mut edits = Vec::from_iter(receipt.restore_released());
         edits.push(self.save(failed));
         edits.extend(Mark::Failed.put_on(self.survey.nodes.iter().filter(|node| Some(node.name.as_str()) == blamed)));
@@ -40,7 +41,11 @@ impl<'a> Drain<'a> {
     pub(super) fn take_back(self, receipt: &'a Receipt) -> Move {
         let (request, survey) = (self.request, self.survey);
         let why = receipt.failure.clone().unwrap_or_default();
-        let short = Vec::from_iter(self.count_debts(receipt).into_iter().filter(|tally| !tally.is_whole()));
+        // A pod that fails again and again is Ready now and then, so a workload has recovered only when its pods have lasted.
+        let mut short = Vec::from_iter(self.count_debts(receipt).into_iter().filter(|tally| !tally.is_settled(survey.now)));
+        short.sort_by_key(Tally::is_whole);
+        let allowed = short.iter().map(|tally| tally.debt.start).max().unwrap_or_default();
+        let allowed = allowed.saturating_add(request.limit.min(RECOVERY)).saturating_add(SOAK);
         if !self.progress.has_begun {
             // An earlier run has failed. Once its workloads have recovered, the same command tries again.
             return match (request.goal, short.first()) {
@@ -49,16 +54,20 @@ impl<'a> Drain<'a> {
                     Move { edits: vec![self.save(again)], then: Then::Look }
                 }
                 (_, None) => Move { edits: receipt.close(&request.node), then: Then::Look },
+                (_, Some(tally))
+                    if self.is_recovering(receipt, tally) && survey.now < self.progress.since.saturating_add(allowed) =>
+                {
+                    Then::Wait { what: tally.describe_lack().what, is_failing: false }.into()
+                }
                 // What has stopped that run may be gone by now.
                 (_, Some(tally)) => self.give_up(receipt, tally.describe_lack().what, None),
             };
         }
-        let allowed = short.iter().map(|tally| tally.debt.start).max().unwrap_or_default();
-        let deadline = receipt.last_wave.saturating_add(request.limit.min(RECOVERY)).saturating_add(allowed);
-        let Some(first) = short.first().filter(|_| survey.now < deadline) else {
+        let Some(first) = short.first().filter(|_| survey.now < receipt.last_wave.saturating_add(allowed)) else {
             return self.stop(receipt, why, short.is_empty());
         };
-        let failed = Vec::from_iter(short.iter().flat_map(|tally| self.list_failed(receipt, tally)));
+        let lacking = short.iter().filter(|tally| !tally.is_whole());
+        let failed = Vec::from_iter(lacking.flat_map(|tally| self.list_failed(receipt, tally)));
         if failed.is_empty() {
             return Then::Wait {
                 what: format!("the machine is back in service, and {}", first.describe_lack().what),
@@ -74,6 +83,13 @@ impl<'a> Drain<'a> {
         }
     }
 
+    /// It has all of its pods, or those that have failed are gone and their replacements may still start.
+    fn is_recovering(self, receipt: &Receipt, tally: &Tally<'_>) -> bool {
+        let has_failed = |pod: &Pod| !pod.serves() && !pod.is_terminating && pod.created <= receipt.last_wave;
+        let is_failing = tally.workload.pods.iter().any(has_failed) || tally.describe_lack().is_failing;
+        tally.is_whole() || (!is_failing && !self.request.is_abort)
+    }
+
     /// Its replacements that do not start where they are. One that may be restoring its data, or is still starting, is left alone.
     fn list_failed(self, receipt: &Receipt, tally: &Tally<'a>) -> Vec<&'a Pod> {
         let has_failed = |pod: &&Pod| {
@@ -85,10 +101,13 @@ impl<'a> Drain<'a> {
                 Obstacle::Starting | Obstacle::Unschedulable(_) => false,
             }
         };
+        // The replacement that fails may be that of an earlier drain, whose machine is gone.
+        let owes = |other: &&Receipt| other.debts.iter().any(|debt| debt.owner == tally.debt.owner);
+        let begun = self.survey.receipts.values().filter(owes).map(|other| other.begun).fold(receipt.begun, Time::min);
         // A pod that fails on the machine that has run it before would gain nothing. After an upgrade, that machine is another one.
         let may_move = |pod: &&Pod| {
             let is_back = pod.node == self.request.node && self.request.goal != Goal::Settle;
-            !pod.node.is_empty() && !is_back && pod.created >= receipt.begun && !pod.serves() && !pod.is_terminating
+            !pod.node.is_empty() && !is_back && pod.created >= begun && !pod.serves() && !pod.is_terminating
         };
         tally.workload.pods.iter().filter(may_move).filter(has_failed).filter(|pod| self.may_try_removal(pod)).collect()
     }

@@ -54,7 +54,8 @@ impl<'a> Drain<'a> {
         let target = workload.desired.map_or(existing, |desired| desired as usize).min(debt.ready as usize);
         let serving = pods.iter().filter(|pod| pod.serves()).count();
         let is_second = self.survey.receipts.iter().any(|(node, other)| {
-            (other.begun, node) < (receipt.begun, &request.node) && other.debts.iter().any(|theirs| theirs.owner == debt.owner)
+            let is_earlier = (other.begun, node) < (receipt.begun, &request.node);
+            is_earlier && !other.is_paid && other.debts.iter().any(|theirs| theirs.owner == debt.owner)
         });
         let has_no_room =
             |pod: &&Pod| matches!(pod.obstacle, Obstacle::Unschedulable(since) if now >= since.saturating_add(NO_ROOM));
@@ -103,6 +104,11 @@ impl Tally<'_> {
         self.serving >= self.target
     }
 
+    /// It has been whole for long enough that its pods have lasted, and that its PodDisruptionBudget knows.
+    pub fn is_settled(&self, now: Time) -> bool {
+        self.workload.pods.iter().filter(|pod| pod.has_served(SOAK, now)).count() >= self.target
+    }
+
     /// `None`: it has all of its pods, and they have stayed Ready.
     pub fn find_lack(&self) -> Option<Lack> {
         (!self.is_whole() || !self.has_soaked).then(|| self.describe_lack())
@@ -114,13 +120,15 @@ impl Tally<'_> {
         // The newest pod is the replacement. An older one may have been broken before.
         let pod = unready.max_by_key(|pod| (!pod.is_terminating, pod.created));
         let is_failing = pod.is_some_and(|pod| matches!(pod.obstacle, Obstacle::Failing | Obstacle::Unschedulable(_)));
-        let why = match (pod, &workload.complaint) {
-            (Some(pod), _) if !pod.is_terminating => pod.describe_obstacle(),
-            _ if self.is_whole() => format!("the new ones have not been Ready for {SOAK} s"),
-            (_, Some(complaint)) => format!("no pod can be created: {complaint}"),
-            (Some(pod), None) => pod.describe_obstacle(),
-            (None, None) => "its controller has created no other pod".into(),
+        let latest = workload.pods.iter().filter(|pod| pod.serves() && self.is_whole()).max_by_key(|pod| pod.ready_since);
+        let why = match (pod, latest, &workload.complaint) {
+            (_, Some(pod), _) => format!("pod {} on {} has not stayed Ready for {SOAK} s in a row", pod.name, pod.node),
+            (Some(pod), ..) if !pod.is_terminating => pod.describe_obstacle(),
+            (.., Some(complaint)) => format!("no pod can be created: {complaint}"),
+            (Some(pod), ..) => pod.describe_obstacle(),
+            (None, ..) => "its controller has created no other pod".into(),
         };
+        let target = target.max(serving);
         Lack { what: format!("{} has {serving} of {target} Ready pods: {why}", debt.owner), is_failing, deadline: *deadline }
     }
 }

@@ -4,6 +4,9 @@ use super::tally::{Lack, Tally};
 use super::{Drain, Edit, Goal, Move, Pod, PodKind, Receipt, Released, Room, SOAK, Then};
 use crate::rolling::Time;
 
+/// Seconds after which a paid receipt expires. A killed run may leave one, and a later failure is not that drain's fault.
+const PAID_FOR: Time = 24 * 3600;
+
 impl<'a> Drain<'a> {
     pub(super) fn send_wave(self, receipt: &'a Receipt) -> Move {
         let (request, now) = (self.request, self.survey.now);
@@ -36,7 +39,7 @@ impl<'a> Drain<'a> {
             return Then::Overdue(what.clone()).into();
         }
         let due = Vec::from_iter(wave.iter().filter(|pod| self.may_try_removal(pod)));
-        let released = Vec::from_iter(tallies.iter().filter_map(|tally| self.choose_release(tally)));
+        let released = Vec::from_iter(tallies.iter().filter_map(|tally| self.choose_release(receipt, tally)));
         if !due.is_empty() || !released.is_empty() {
             let mut edits = vec![];
             if !released.is_empty() || due.iter().any(|pod| refusal(pod).is_none()) {
@@ -86,9 +89,15 @@ impl<'a> Drain<'a> {
             }
             if receipt.released.iter().any(|one| one.owner == tally.debt.owner) {
                 let explain = |lack: Lack| Lack { what: format!("{}; its old pod still serves", lack.what.trim_end_matches('.')), ..lack };
-                return tally.find_lack().map(explain);
+                return (!tally.is_settled(self.survey.now)).then(|| explain(tally.describe_lack()));
             }
-            let is_held = has_more && self.choose_wave(tally).is_empty();
+            // The last old pod may fail its readiness probe for a moment, because it gets all requests.
+            let is_old = |pod: &Pod| pod.node == self.request.node && !pod.is_terminating && pod.created <= self.progress.since;
+            let is_held = if has_more {
+                self.choose_wave(tally).is_empty()
+            } else {
+                tally.target > 1 && tally.workload.pods.iter().any(is_old) && self.keeps_last_pod(tally, &[])
+            };
             (is_held || (!tally.is_whole() && (has_more || awaits_proof))).then(|| tally.describe_lack())
         });
         awaited.collect()
@@ -119,26 +128,41 @@ impl<'a> Drain<'a> {
         let has_own_pace = tally.workload.has_budget && self.request.goal == Goal::Evict;
         let staying = if has_own_pace { 1 } else { tally.count_staying() };
         let mut size = tally.serving.saturating_sub(staying);
-        // A new pod may crash soon after it is Ready, and the last old one could not be brought back.
-        // That holds on every machine, because the pods of a group's first machine prove nothing about other workloads.
-        let has_lasted = |pod: &Pod| pod.has_served(SOAK, self.survey.now);
-        let has_returned = |pod: &Pod| pod.node == self.request.node && pod.created > self.progress.since;
-        let is_other = |pod: &&Pod| !has_returned(pod) && here.iter().all(|paced| paced.uid != pod.uid);
-        if !tally.workload.pods.iter().filter(is_other).any(has_lasted) {
+        if self.keeps_last_pod(tally, &here) {
             size = size.min(here.len().saturating_sub(1));
         }
         here.retain(|pod| tally.find_unready_below(pod).is_none());
         // A StatefulSet leaves from its highest ordinal down, as in its own rolling update.
-        here.sort_by_key(|pod| (has_lasted(pod), std::cmp::Reverse(read_ordinal(pod))));
+        here.sort_by_key(|pod| (pod.has_served(SOAK, self.survey.now), std::cmp::Reverse(read_ordinal(pod))));
         here.truncate(size);
         here
     }
 
-    fn choose_release(self, tally: &Tally<'_>) -> Option<Released> {
+    /// A new pod may crash soon after it is Ready, and the last old one could not be brought back.
+    /// That holds on every machine, because the pods of a group's first machine prove nothing about other workloads.
+    fn keeps_last_pod(self, tally: &Tally<'_>, paced: &[&Pod]) -> bool {
+        let has_returned = |pod: &Pod| pod.node == self.request.node && pod.created > self.progress.since;
+        let is_other = |pod: &&Pod| !has_returned(pod) && paced.iter().all(|paced| paced.uid != pod.uid);
+        !tally.workload.pods.iter().filter(is_other).any(|pod| pod.has_served(SOAK, self.survey.now))
+    }
+
+    /// The only pod of several replicas that works, while another one has a Node and fails there. Its replacement may fail too.
+    fn find_survivor(self, receipt: &Receipt, tally: &Tally<'a>) -> Option<&'a Pod> {
+        let placed = Vec::from_iter(tally.workload.pods.iter().filter(|pod| !pod.node.is_empty() && !pod.is_terminating));
+        let is_half_broken = tally.target == 1 && tally.workload.desired > Some(1) && placed.len() > 1;
+        // A pod that fails is Ready now and then, so the survivor is the one that has been Ready for longest.
+        let pod = placed.into_iter().filter(|pod| pod.works(self.survey.now)).min_by_key(|pod| pod.ready_since)?;
+        let has_left = receipt.released.iter().any(|one| one.owner == tally.debt.owner && one.pod != pod.name);
+        (is_half_broken && !has_left).then_some(pod)
+    }
+
+    fn choose_release(self, receipt: &Receipt, tally: &Tally<'a>) -> Option<Released> {
         let (owner, workload) = (&tally.debt.owner, tally.workload);
-        let ([pod], true) = (workload.pods.as_slice(), self.request.surges_singles && workload.may_surge) else { return None };
-        let is_due =
-            workload.desired == Some(1) && pod.node == self.request.node && pod.serves() && pod.created <= self.progress.since;
+        let pod = match workload.pods.as_slice() {
+            [pod] if workload.desired == Some(1) && self.request.surges_singles => pod,
+            _ => self.find_survivor(receipt, tally)?,
+        };
+        let is_due = workload.may_surge && pod.node == self.request.node && pod.serves() && pod.created <= self.progress.since;
         let hash = pod.labels.get(Pod::TEMPLATE_HASH)?.clone();
         (is_due && pod.exclusive_claims.is_empty()).then(|| Released { owner: owner.clone(), pod: pod.name.clone(), hash })
     }
@@ -164,7 +188,24 @@ impl<'a> Drain<'a> {
     fn close(self, receipt: &Receipt, tallies: &[Tally<'_>]) -> Move {
         let proves = |pod: &Pod| pod.serves() && pod.created >= receipt.begun && !self.request.outdated.contains(&pod.node);
         let has_proven = tallies.iter().any(|tally| tally.workload.pods.iter().any(proves));
-        Move { edits: receipt.close(&self.request.node), then: Then::Done { has_proven } }
+        let unsettled = tallies.iter().filter(|tally| self.needs_receipt(receipt, tally));
+        let debts = Vec::from_iter(unsettled.map(|tally| tally.debt.clone()));
+        let paid = Receipt { debts, daemon_sets: vec![], released: vec![], is_paid: true, ..receipt.clone() };
+        let edits = if paid.debts.is_empty() {
+            receipt.close(&self.request.node)
+        } else {
+            receipt.restore_released().chain((paid != *receipt).then(|| self.save(paid))).collect()
+        };
+        Move { edits, then: Then::Done { has_proven } }
+    }
+
+    /// One receipt is enough for a workload, or a large one that never settles would keep one for each machine.
+    fn needs_receipt(self, receipt: &Receipt, tally: &Tally<'_>) -> bool {
+        let own = &self.request.node;
+        let outlasts =
+            |(node, other): &(&String, &Receipt)| *node != own && (!other.is_paid || (other.begun, *node) > (receipt.begun, own));
+        let mut debts = self.survey.receipts.iter().filter(outlasts).flat_map(|(_, other)| &other.debts);
+        !tally.is_settled(self.survey.now) && !debts.any(|debt| debt.owner == tally.debt.owner && debt.ready >= tally.debt.ready)
     }
 
     /// The machine is back or replaced, so every pod has had its room.
@@ -172,7 +213,9 @@ impl<'a> Drain<'a> {
         if self.survey.node.as_ref().is_some_and(|node| node.is_cordoned) {
             return Then::Done { has_proven: false }.into();
         }
-        let tallies = self.count_debts(receipt);
+        let mut tallies = self.count_debts(receipt);
+        let has_expired = self.survey.now >= receipt.last_wave.saturating_add(PAID_FOR);
+        tallies.retain(|tally| !receipt.is_paid || (!has_expired && self.needs_receipt(receipt, tally)));
         let mut lacks = Vec::from_iter(tallies.iter().filter_map(Tally::find_lack));
         lacks.extend(self.find_lacking_daemon(&receipt.daemon_sets).map(|(_, lack)| lack));
         if lacks.is_empty() {
@@ -190,11 +233,6 @@ impl<'a> Tally<'a> {
 
     fn has(&self, pod: &Pod) -> bool {
         self.workload.pods.iter().any(|own| own.uid == pod.uid)
-    }
-
-    /// It has been whole for long enough that its PodDisruptionBudget knows.
-    fn is_settled(&self, now: Time) -> bool {
-        self.workload.pods.iter().filter(|pod| pod.has_served(SOAK, now)).count() >= self.target
     }
 
     /// The pod that would keep an ordered StatefulSet from replacing this one.

@@ -5,23 +5,12 @@ use std::time::Duration;
 
 use kubewright::rolling::workloads::Mark;
 
-use super::{ROLL, count, failing, running, spec, update, web};
+use super::{ROLL, count, enter_and_meddle, failing, running, spec, update, web};
 use crate::support::beside::scaled;
 use crate::support::kube::{App, Fault, Kind, Kube};
 use crate::support::world::*;
 
 const UPGRADE: &str = "upgrade --to 1.34.3 --yes";
-
-/// Runs the command, and changes the cluster as soon as a pod has been evicted.
-async fn enter_and_meddle(world: &World, line: &str, meddle: impl FnOnce(&mut Kube)) -> Ran {
-    let meddling = async {
-        while world.kube(|kube| kube.removed.is_empty()) {
-            tokio::time::sleep(Duration::from_secs(1)).await;
-        }
-        world.kube(meddle);
-    };
-    tokio::join!(world.enter(line), meddling).0
-}
 
 #[tokio::test(start_paused = true)]
 async fn what_was_broken_or_is_not_meant_to_return_is_not_waited_for() {
@@ -227,5 +216,22 @@ async fn an_upgrade_grows_only_by_the_starts_of_its_pods_and_the_watch_of_its_fi
         println!("{workers} workers: {seconds:?} s without the rule, without pods, and with both");
         let [plain, idle, waiting] = seconds[..] else { panic!() };
         assert!(idle <= plain && waiting <= plain + 2 * 30 + workers as u64 * (web(0).start + 5), "{workers}: {seconds:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_finalizer_that_keeps_a_stateful_set_from_replacing_its_pod_is_named() {
+    let db = App { has_finalizer: true, ..App::new("db", Kind::StatefulSet, 2) };
+    let world = running(&spec(1, "wait_for_pods = '1m'"), &[db]).await;
+    let _ = world.enter(ROLL).await.expect(1).says(&["pod db-1", "has the finalizer example.com/backup"]);
+    assert_eq!(count(&world, "db").0, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_blocked_drain_suggests_abort_only_where_it_is_a_flag() {
+    for (line, has_abort) in [(ROLL, true), ("delete instance nodes-us-east-1a-1 --yes", false)] {
+        let world = running(&spec(1, "drain_timeout = '1m'"), &[App { denied_until: u64::MAX, ..web(2) }]).await;
+        let ran = world.enter(line).await.says(&["drain_timeout"]);
+        assert_eq!(ran.to_string().contains("--abort"), has_abort, "{ran}");
     }
 }

@@ -38,6 +38,7 @@ async fn play(seed: u64, more: &str) -> Result<(), String> {
     let text = spec(workers, &settings);
     let apps = Vec::from_iter((0..=dice.below(3)).map(|number| choose_app(dice, number, is_healthy)));
     let world = running(&text, &apps).await;
+    world.kube(|kube| kube.boot = seed % 2 * 60);
     let command = match dice.below(6) {
         0 => "upgrade --to 1.34.3 --yes".into(),
         1 => "rolling-update --patch --yes".into(),
@@ -60,6 +61,10 @@ async fn play(seed: u64, more: &str) -> Result<(), String> {
     }
     if is_healthy && ran.code != 0 {
         return Err(format!("a healthy cluster is blocked\n{story}"));
+    }
+    // An update that was killed after its last termination leaves nothing to do for the next one. A paid receipt then expires.
+    if ran.out.contains("No changes: the account matches the spec") {
+        world.kube(|kube| kube.receipts.retain(|_, receipt| !receipt.contains("\"is_paid\":true")));
     }
     if ran.code == 0 {
         world.assert_no_trace(&story);

@@ -171,6 +171,10 @@ impl Kube {
         }
         if let Some(at) = pod.deleted {
             shown["metadata"]["deletionTimestamp"] = time(at).into();
+            if self.now >= at + super::STOP {
+                shown["metadata"]["finalizers"] = json!(["example.com/backup"]);
+                shown["status"] = json!({"phase": "Succeeded"});
+            }
         }
         shown
     }

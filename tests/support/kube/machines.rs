@@ -44,6 +44,10 @@ impl Strict {
         let machine = &fleet.machines[slot];
         let (name, group) = (machine.node.as_str(), fleet.group_of(machine).unwrap());
         let is_drain = matches!(task, NodeTask::Evict | NodeTask::DeletePods | NodeTask::Drain);
+        let is_boot = matches!(task, NodeTask::JoinWorker | NodeTask::Upgrade | NodeTask::Patch);
+        if let Some(seconds @ 1..) = self.with_kube(|kube| kube.boot).filter(|_| is_boot) {
+            tokio::time::sleep(Duration::from_secs(seconds)).await;
+        }
         let Some(uids) = self.with_kube(|kube| {
             match (task, kube.nodes.get_mut(name)) {
                 (NodeTask::JoinWorker | NodeTask::JoinControlPlane, _) => {

@@ -34,6 +34,8 @@ pub enum Fault {
     Pull,
     /// It is Ready for ten seconds, and then crashes for good.
     Crash,
+    /// It is Ready for twenty seconds and unready for ten, again and again.
+    Flap,
     Unready,
 }
 
@@ -64,6 +66,10 @@ pub struct App {
     pub is_idle: bool,
     /// An admission rule denies its evictions until this second.
     pub denied_until: u64,
+    /// All of its pods fail their readiness probe until this second.
+    pub unready_until: u64,
+    /// A finalizer keeps its pods after they have stopped.
+    pub has_finalizer: bool,
     pub revision: u32,
 }
 
@@ -114,6 +120,8 @@ pub struct Kube {
     pub receipts: BTreeMap<String, String>,
     /// The pods that one Node takes, without those of DaemonSets.
     pub capacity: usize,
+    /// The seconds that a machine takes to join, or to be changed in place.
+    pub boot: u64,
     /// By workload, the fewest Ready pods that it has had.
     pub least: BTreeMap<String, usize>,
     /// `(second, Node, workload)` of every pod that was evicted or deleted.
@@ -139,6 +147,7 @@ impl Kube {
             pods: vec![],
             receipts: BTreeMap::new(),
             capacity: 110,
+            boot: 0,
             least: BTreeMap::new(),
             removed: vec![],
             paths: vec![],
@@ -187,7 +196,8 @@ impl Kube {
         while self.now < EPOCH + self.begun.elapsed().as_secs() {
             self.now += 1;
             let now = self.now;
-            self.pods.retain(|pod| pod.deleted.is_none_or(|at| now < at + STOP));
+            let is_kept = |pod: &Pod| self.apps.get(&pod.app).is_some_and(|app| app.has_finalizer);
+            self.pods.retain(|pod| pod.deleted.is_none_or(|at| now < at + STOP) || is_kept(pod));
             for app in Vec::from_iter(self.apps.values().cloned()) {
                 self.control(&app);
                 self.schedule(&app);
@@ -282,8 +292,13 @@ impl Kube {
                 pod.fault = app.fault.filter(|_| node.is_new).or(app.is_broken.then_some(Fault::Pull));
             }
             let Some(ready) = pod.started.map(|at| at + app.start).filter(|at| self.now >= *at) else { continue };
-            let works = pod.fault.is_none() || (pod.fault == Some(Fault::Crash) && self.now < ready + 10);
-            pod.ready = (works && !node.is_down).then(|| pod.ready.unwrap_or(self.now));
+            let works = match pod.fault {
+                None => true,
+                Some(Fault::Crash) => self.now < ready + 10,
+                Some(Fault::Flap) => (self.now - ready) % 30 < 20,
+                Some(Fault::Pull | Fault::Unready) => false,
+            };
+            pod.ready = (works && !node.is_down && self.now >= app.unready_until).then(|| pod.ready.unwrap_or(self.now));
         }
     }
 
