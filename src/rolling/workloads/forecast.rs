@@ -138,18 +138,21 @@ impl Outlook {
         let half_broken = BTreeSet::from_iter(failing.filter_map(Pod::guess_workload));
         let nodes = BTreeMap::from_iter(self.nodes.iter().map(|node| (&node.name, node)));
         let open = Vec::from_iter(self.nodes.iter().filter(|node| node.is_ready && !node.is_cordoned));
-        let (mut singles, mut movable, mut without_room) = (vec![], false, vec![]);
+        let (mut singles, mut movable, mut survivors, mut without_room) = (vec![], false, vec![], vec![]);
         for pod in drained.iter().filter(|pod| pod.kind == PodKind::Replica) {
             let Some(owner) = pod.guess_workload() else { continue };
             let may_surge = owner.kind == "Deployment" && pod.exclusive_claims.is_empty();
             let group = nodes.get(&pod.node).and_then(|node| node.group.as_ref());
-            let surges = half_broken.contains(&owner) || group.is_some_and(|group| self.surging.contains(group));
+            let surges = group.is_some_and(|group| self.surging.contains(group));
             let is_single = replicas.get(&owner) == Some(&1);
             if self.returning.contains(&pod.node) && !open.iter().any(|node| node.name != pod.node && pod.placement.fits(node)) {
                 // One that is pinned beside its peers leaves them serving.
                 if is_single || !pod.placement.is_pinned_to(&pod.node) {
                     without_room.push(owner.to_string());
                 }
+            } else if is_single && may_surge && half_broken.contains(&owner) {
+                // The pods do not tell how many replicas their Deployment wants, nor its strategy.
+                survivors.push(owner.to_string());
             } else if is_single && !(may_surge && surges) {
                 movable |= may_surge;
                 singles.push(owner.to_string());
@@ -158,9 +161,12 @@ impl Outlook {
         let cure = if movable { "; `rolling_update.single_replicas = \"surge\"` moves a Deployment without one" } else { "" };
         let singles = enumerate(singles.into_iter())
             .map(|all| format!("these have one replica that runs, and a gap while it moves: {all}{cure}"));
+        let survivors = enumerate(survivors.into_iter()).map(|all| {
+            format!("only one pod of these works, so they have a gap unless they have several replicas and can surge: {all}")
+        });
         let without_room = enumerate(without_room.into_iter())
             .map(|all| format!("these fit on no other Node, so their pods are down until their machine is back: {all}"));
-        singles.into_iter().chain(without_room).collect()
+        singles.into_iter().chain(survivors).chain(without_room).collect()
     }
 }
 

@@ -124,7 +124,8 @@ async fn the_only_working_pod_of_two_replicas_stays_until_another_one_has_lasted
             world.kube(|kube| assert!(kube.pods.iter().all(|pod| !pod.is_released || ran.code == 0), "{story}"));
         }
     }
-    let _ = run_half_broken(2, Fault::Pull, 60).await.enter(DELETE).await.expect(0).silent_about("a gap while it moves");
+    let dry_run = run_half_broken(2, Fault::Pull, 60).await.enter(DELETE).await.expect(0);
+    let _ = dry_run.says(&["only one pod of these works", "can surge: Deployment shop/web"]).silent_about("a gap while it moves");
 }
 
 #[tokio::test(start_paused = true)]
