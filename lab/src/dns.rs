@@ -175,7 +175,7 @@ fn wire(set: &world::Record) -> Vec<Record> {
             "A" => RData::A(A(value.parse().ok()?)),
             "CNAME" => RData::CNAME(CNAME(target(value)?)),
             "NS" => RData::NS(NS(target(value)?)),
-            "TXT" => RData::TXT(TXT::new(vec![value.trim_matches('"').to_owned()])),
+            "TXT" => RData::TXT(TXT::try_from(value.trim_matches('"').to_owned()).ok()?),
             "SOA" => {
                 let fields: Vec<&str> = value.split(' ').collect();
                 let [primary, mail, serial, refresh, retry, expire, minimum] = fields[..] else { return None };

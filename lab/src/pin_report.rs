@@ -15,7 +15,7 @@ const NOTICE_DAYS: i32 = 90;
 type Version = [u32; 3];
 
 pub fn print_report() -> ExitCode {
-    let today = jiff::Zoned::now().date();
+    let today = jiff::ZonedDateTime::now().date();
     let mut reported = 0;
     for project in ALL {
         let mut lines = match list_releases(&project.upstream) {

@@ -56,8 +56,10 @@ mod tests {
         let said = Command::new("sh").args(["-c", &format!("{script}\ncertificates")]).output().unwrap().stdout;
         let said = String::from_utf8(said).unwrap();
         assert!(!said.contains("KEY") && !said.contains(&data(later.signers.ca_key.expose())), "{said}");
-        let names: Vec<(String, i16)> =
-            certificates(&said).into_iter().map(|(name, until)| (name, until.to_zoned(jiff::tz::TimeZone::UTC).year())).collect();
+        let names: Vec<(String, i16)> = certificates(&said)
+            .into_iter()
+            .map(|(name, until)| (name, until.to_zoned_datetime(jiff::tz::TimeZone::UTC).year()))
+            .collect();
         assert_eq!(names, [("etcd-server".into(), 2027), ("apiserver".into(), 2028), ("scheduler.conf".into(), 2028)]);
         for text in
             ["", "nonsense", "== apiserver\n", "== apiserver\n-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"]

@@ -118,7 +118,8 @@ fn the_page_for_firewalls_has_every_pinned_registry_and_every_server_of_a_downlo
     let (pins, page) = (read("src/cluster/pins.rs"), read(PAGE));
     let mut registries = std::collections::BTreeMap::<&str, std::collections::BTreeSet<&str>>::new();
     let parts = Vec::from_iter(pins.split('"'));
-    let texts = parts.chunks_exact(2).filter(|pair| !pair[0].ends_with('(') && !pair[1].contains(' ')).map(|pair| pair[1]);
+    let texts =
+        parts.as_chunks().0.iter().filter(|[code, text]| !code.ends_with('(') && !text.contains(' ')).map(|[_, text]| *text);
     for (host, image) in texts.filter_map(|text| text.split_once('/')) {
         registries.entry(host).or_default().extend(image.split(['/', ':']).next());
     }

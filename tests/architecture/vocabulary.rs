@@ -59,10 +59,10 @@ fn messages_and_help_have_no_retired_word() {
     for source in sources("src").into_iter().filter(|source| !is_fake(&source.path)) {
         // In `shipped`, only the quotes of strings are left.
         let quotes: Vec<usize> = source.shipped.match_indices('"').map(|(at, _)| at).collect();
-        for pair in quotes.chunks_exact(2) {
-            let text = source.text[pair[0] + 1..pair[1]].replace("\\\n", "");
+        for &[start, end] in quotes.as_chunks().0 {
+            let text = source.text[start + 1..end].replace("\\\n", "");
             if text.contains(' ') {
-                check(&source.place(pair[0]), &text, &mut findings);
+                check(&source.place(start), &text, &mut findings);
             }
         }
         if source.is_in(&["src/cli/args", "src/cli/args.rs", "src/spec/file.rs", "src/spec/file"]) {

@@ -55,7 +55,7 @@ pub fn replay(tasks: &[Asked]) -> BTreeMap<String, KubernetesVersion> {
         assert!(first == (asked.task == NodeTask::UpgradeFirst) || from == to, "{asked:?}");
         if plane {
             assert!(busy.is_none() || busy == Some(asked.instance.clone()), "{busy:?} is not there yet: {asked:?}");
-            busy = Some(asked.instance.clone()).filter(|_| asked.succeeded != Some(true));
+            busy = (asked.succeeded != Some(true)).then(|| asked.instance.clone());
         }
         if asked.succeeded == Some(true) {
             runs.insert(asked.instance.clone(), to);

@@ -168,10 +168,12 @@ pub(super) fn connector(
     connector.build()
 }
 
-/// Every call ends: the SDK has no time-out for an answer of its own accord.
+/// Every call ends soon. By itself the SDK waits minutes for an answer, and for S3 without a limit.
 pub(super) fn timeouts(attempt: Duration) -> TimeoutConfig {
     TimeoutConfig::builder()
         .connect_timeout(CONNECT_TIMEOUT)
+        // Each service has its own default, and each value would need another connector. An attempt ends much earlier.
+        .disable_read_timeout()
         .operation_attempt_timeout(attempt)
         .operation_timeout(attempt.saturating_mul(4))
         .build()
@@ -209,6 +211,7 @@ mod tests {
         assert_eq!(connectors.try_iter().count(), 0);
         sts.get_caller_identity().send().await.unwrap_err();
         ec2.describe_vpcs().send().await.unwrap_err();
+        aws_sdk_s3::Client::new(&sdk).list_buckets().send().await.unwrap_err();
         assert_eq!(connectors.try_iter().count(), 1);
     }
 

@@ -57,7 +57,7 @@ mod tests {
     async fn credentials_are_shared_until_they_are_about_to_expire() {
         let (cache, at) = (CredentialsCache::default(), |second| Timestamp::from_second(second).unwrap());
         for (offered, second, used) in [("first", 0, "first"), ("second", 800, "first"), ("third", 885, "third")] {
-            let source = Credentials::new(offered, "secret", None, Some(at(900).into()), "test");
+            let source = Credentials::new(offered, "secret", None, Some(at(900).try_into().unwrap()), "test");
             let loaded = Cached { cache: cache.clone(), source }.load(at(second)).await.unwrap();
             assert_eq!(loaded.access_key_id(), used);
         }

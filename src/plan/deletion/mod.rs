@@ -39,7 +39,7 @@ impl Doomed {
         if self.leaving {
             return ActionKind::EndOf.of(&self.resource).for_object(&self.id);
         }
-        delete_id(&self.resource, Some(self.id.as_str()).filter(|_| self.twin))
+        delete_id(&self.resource, self.twin.then_some(self.id.as_str()))
     }
 
     /// Lower goes first; all of one rank go together. Sources: VPC user guide "Delete your VPC"; reliability of peers
