@@ -77,6 +77,7 @@ compile() {
     return
   fi
   install_packages $lab_packages
+  require_release node 26
   require_go
   "${cargo[@]}" --bin lab --test emulator
   beside target/prepare.log lab prepare --kubernetes "$(kubernetes)" --minimal

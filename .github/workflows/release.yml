@@ -14,7 +14,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: sudo apt-get update && sudo apt-get install -y build-essential dpkg-dev pkg-config libssl-dev zlib1g-dev
       - run: ./package
       - name: The tag is the program's version

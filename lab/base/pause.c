@@ -6,9 +6,8 @@
 #include <unistd.h>
 
 static void end(int number) { _exit(number == SIGINT || number == SIGTERM ? 0 : 1); }
-static void reap(int number) {
-  (void)number;
-  while (waitpid(-1, NULL, WNOHANG) > 0) {}
+static void reap(int) {
+  while (waitpid(-1, nullptr, WNOHANG) > 0) {}
 }
 
 int main(int argc, char **argv) {

@@ -5,8 +5,7 @@
 
 extern char **environ;
 
-int main(int count, char **words) {
-  (void)count;
+int main(int, char **words) {
   for (char **entry = environ; *entry; entry++)
     for (char *letter = *entry; *letter && *letter != '='; letter++)
       if (!isalnum((unsigned char)*letter) && *letter != '_') {

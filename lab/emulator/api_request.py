@@ -43,7 +43,7 @@ def parse(environ: Fields) -> ApiRequest:
         operation, in_path = service_model.operation_model(name), {}
     else:
         operation, in_path = moto("core.routing").get_service_router(model).match(request)
-    protocol = moto("core.request").determine_request_protocol(service_model, request.content_type)
+    protocol = moto("core.request").determine_request_protocol(service_model, request)
     parts = {"method": request.method, "values": request.values, "headers": request.headers, "body": body}
     parser = moto("core.parse").PROTOCOL_PARSERS[protocol](operation)
     params = parser.parse(parts | {"url_path": request.path, "url_params": in_path})

@@ -66,7 +66,7 @@ def create_fleet(call: Any) -> Fields:
     tags = merged(tags_of(asked), {"instance": {"aws:ec2:fleet-id": fleet}})
 
     def launch(pool: Pool) -> Any:
-        overrides = {key: pool.override[key] for key in ("InstanceType", "ImageId") if key in pool.override}
+        overrides: dict[str, Any] = {key: pool.override[key] for key in ("InstanceType", "ImageId") if key in pool.override}
         found = Ec2(call.ec2_backend).run(pool.version, overrides, pool.override["SubnetId"], lifecycle == "spot", tags)
         if lifecycle == "spot":
             # Karpenter knows a Spot Instance by this field.

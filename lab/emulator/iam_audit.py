@@ -155,7 +155,7 @@ def serve(application: Application, environ: Fields, start_response: Respond) ->
         # AWS's own controllers are known to work, and real AWS is more lenient than its models in places.
         broken = [] if "aws-sdk-go" in user_agent else list(violations(request.shape, request.params, request.operation))
         questions = Questions(request, caller.account).all() if caller and not broken else []
-    except Exception:  # a gap of the lab fails `lab iam check`, not the test that happens to run
+    except Exception:  # noqa: BLE001  # a gap of the lab fails `lab iam check`, not the test that happens to run
         _log({"error": traceback.format_exc()})
         return application(environ, start_response)
     if broken:

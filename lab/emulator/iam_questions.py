@@ -113,7 +113,7 @@ class Questions:
             yield from self._call_ec2(self.operation, self.params, self.tags)
 
     def _call_ec2(self, operation: str, params: Fields, keys: Fields) -> Iterator[Question]:
-        tags: Fields = dict.fromkeys(EC2_CREATES.get(operation, []), [])
+        tags: Fields = {kind: [] for kind in EC2_CREATES.get(operation, [])}
         tags |= {one["ResourceType"]: one.get("Tags", []) for one in params.get("TagSpecifications", [])}
         created = {self._arn("ec2", f"{kind}/new"): _request_tags(own) for kind, own in tags.items()}
         named = {} if operation in ("ImportKeyPair", "CreateLaunchTemplate") else self._find_in_ec2(params)

@@ -317,7 +317,7 @@ def _keep_capacity(on_change: Callable[[], object]) -> None:
                     has_changed = _step(ec2)
                 if has_changed:
                     on_change()
-            except Exception:  # A reset can empty the account in the middle of a step.
+            except Exception:  # noqa: BLE001  # A reset can empty the account in the middle of a step.
                 traceback.print_exc()
 
 

@@ -4,7 +4,7 @@ import math
 import uuid
 from collections import Counter
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Literal, Protocol
 
 from actions import Fields, Refused, invalid
@@ -19,7 +19,7 @@ Condition = Literal["ok", "interrupted", "impaired", "stopped", "terminated"]
 
 
 def moment(seconds: float) -> datetime:
-    return datetime.fromtimestamp(seconds, timezone.utc)
+    return datetime.fromtimestamp(seconds, UTC)
 
 
 @dataclass
@@ -47,7 +47,7 @@ class Member:
 class Machines(Protocol):
     """What a group needs of EC2."""
 
-    def launch(self, group: "Group", subnet: str, machine_type: str | None, is_spot: bool) -> Member:
+    def launch(self, group: Group, subnet: str, machine_type: str | None, is_spot: bool) -> Member:
         """Raises `Refused`. Without a type, that of the launch template is used."""
 
     def condition(self, instance: str, now: float) -> Condition: ...
@@ -93,7 +93,7 @@ class Group:
         settings = self.settings | changes
         least, most = settings["MinSize"], settings["MaxSize"]
         if "DesiredCapacity" not in changes:
-            settings["DesiredCapacity"] = min(max(settings.get("DesiredCapacity", least), least), most)
+            settings["DesiredCapacity"] = min(max(settings.get("DesiredCapacity", 0), least), most)
         check_sizes(least, settings["DesiredCapacity"], most)
         self.settings, self.retry_at = settings, 0
 

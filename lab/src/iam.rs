@@ -77,7 +77,7 @@ pub fn simulator(lab: &Lab) -> PathBuf {
 
 fn install_simulator(lab: &Lab) -> Result<()> {
     lab.lock_cache()?;
-    requirements::install(lab, &[("node", "nodejs"), ("npm", "npm")])?;
+    ensure!(requirements::in_path("npm"), "the IAM simulator needs Node.js 26 or newer with npm in PATH; there is none");
     let directory = lab.cache().join("iam-simulate");
     fs::create_dir_all(&directory)?;
     // Another lab may be loading it.
@@ -91,7 +91,7 @@ fn install_simulator(lab: &Lab) -> Result<()> {
     fs::write(directory.join("package.json"), PACKAGE)?;
     fs::write(directory.join("package-lock.json"), LOCK)?;
     let mut npm = process::Command::new("npm");
-    npm.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]).current_dir(&directory);
+    npm.args(["ci", "--engine-strict", "--ignore-scripts", "--no-audit", "--no-fund"]).current_dir(&directory);
     run::step("npm install iam-simulate", &mut npm, &directory.with_extension("log"), Duration::from_secs(300))?;
     Ok(fs::write(marker, LOCK)?)
 }

@@ -33,6 +33,15 @@ pub fn with_input(program: &str, arguments: &[&str], input: &str) -> Result<Stri
     Ok(String::from_utf8_lossy(&done.stdout).into_owned())
 }
 
+/// Writes the C source beside `built`, and compiles it into a small static program.
+pub fn compile_c(source: &str, built: &Path) -> Result<()> {
+    let file = built.with_extension("c");
+    std::fs::write(&file, source)?;
+    output("cc", &["-std=gnu23", "-Os", "-s", "-static", "-o", &built.to_string_lossy(), &file.to_string_lossy()])
+        .with_context(|| format!("building {}; it needs a C23 compiler", built.display()))?;
+    Ok(())
+}
+
 /// Prints a line before slow work, and one with its time after it. Steps run side by side, so each line is whole.
 /// `lab/demo/progress.sh` reads these lines.
 pub fn announce<T>(label: &str, work: impl FnOnce() -> Result<T>) -> Result<T> {

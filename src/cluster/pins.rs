@@ -281,7 +281,7 @@ projects! {
     [pin(29, "v3.7.1")];
 
     EXTERNAL_DNS = "registry.k8s.io/external-dns/external-dns", GoModule("sigs.k8s.io/external-dns"),
-    "its release; from 0.23 on it needs Go 1.27, which the lab does not have",
+    "its release",
     [pin(29, "v0.21.0")];
 
     NVIDIA_DEVICE_PLUGIN = "nvcr.io/nvidia/k8s-device-plugin", GoModule("github.com/NVIDIA/k8s-device-plugin"),

@@ -1,7 +1,5 @@
 """The results in docs/tested.md. They depend on no digest, so a change of the code does not outdate the page."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 

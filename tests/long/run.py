@@ -4,8 +4,6 @@ usage: run.py TIER [--for MINUTES] [--labs 1] [-- FILTER...]
        run.py results | page | check-page
 """
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """Which long test runs next, and beside which other one."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from records import Result, Test

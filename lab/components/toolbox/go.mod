@@ -1,4 +1,4 @@
 // A program for test workloads; nothing but Go's own library.
 module kubewright-lab/toolbox
 
-go 1.24
+go 1.27

@@ -62,7 +62,7 @@ pub fn possible(lab: &Lab, targets: &[Target]) -> Result<()> {
     let Some(first) = targets.iter().find(|target| !target.path(lab).exists()) else { return Ok(()) };
     ensure!(
         requirements::in_path("go"),
-        "{} {} is built from source, which needs Go 1.26 or newer in PATH; there is none",
+        "{} {} is built from source, which needs Go 1.27 or newer in PATH; there is none",
         first.program,
         first.module.version
     );

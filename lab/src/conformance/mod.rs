@@ -3,7 +3,7 @@
 mod images;
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
 
@@ -76,10 +76,7 @@ fn archives(lab: &Lab, servers: &Servers, programs: &Programs) -> Result<Vec<Pat
 
 /// What is `sh` in the images: see its source.
 fn shell(lab: &Lab) -> Result<PathBuf> {
-    let (source, built) = (lab.cache().join("conformance/sh.c"), lab.cache().join("conformance/sh"));
-    fs::write(&source, include_str!("../../base/sh.c"))?;
-    let words = |path: &Path| path.to_string_lossy().into_owned();
-    run::output("cc", &["-Os", "-s", "-static", "-o", &words(&built), &words(&source)])
-        .context("building the images' shell; it needs a C compiler")?;
+    let built = lab.cache().join("conformance/sh");
+    run::compile_c(include_str!("../../base/sh.c"), &built)?;
     Ok(built)
 }

@@ -5,7 +5,7 @@ mod images;
 mod template;
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 
@@ -108,10 +108,7 @@ fn write_images(lab: &Lab, release: &Release) -> Result<()> {
 /// A small static program: the only one of the sandbox image.
 pub fn pause(lab: &Lab) -> Result<PathBuf> {
     lab.lock_cache()?;
-    let (source, built) = (lab.cache().join("pause.c"), lab.cache().join("pause"));
-    fs::write(&source, include_str!("../../base/pause.c"))?;
-    let words = |path: &Path| path.to_string_lossy().into_owned();
-    run::output("cc", &["-Os", "-s", "-static", "-o", &words(&built), &words(&source)])
-        .context("building pause; it needs a C compiler")?;
+    let built = lab.cache().join("pause");
+    run::compile_c(include_str!("../../base/pause.c"), &built)?;
     Ok(built)
 }

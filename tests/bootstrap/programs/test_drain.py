@@ -1,7 +1,7 @@
 """How a machine drains its Node before it lets its group terminate it."""
 
 import json
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 from unittest import mock
 
@@ -75,7 +75,7 @@ class Drain(World):
         ending = pod("web")
         ending["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
         for second, counts in [(29, True), (30, False)]:
-            self.assertEqual(drain.has_to_go(ending, datetime(2026, 1, 1, 0, 0, second, tzinfo=timezone.utc)), counts)
+            self.assertEqual(drain.has_to_go(ending, datetime(2026, 1, 1, 0, 0, second, tzinfo=UTC)), counts)
 
     def test_a_spot_notice_starts_the_drain_and_a_silent_metadata_service_does_not(self) -> None:
         self.metadata["autoscaling/target-lifecycle-state"] = "InService"

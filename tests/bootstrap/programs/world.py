@@ -3,6 +3,7 @@
 import subprocess
 import tempfile
 import unittest
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 from unittest import mock
@@ -15,7 +16,7 @@ NEW_KEY = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -pkeyopt ec_param_enc:nam
 class Process:
     """A step whose script is its duration in seconds, its exit code and its output."""
 
-    def __init__(self, world: "World", command: list[str], output: Any) -> None:
+    def __init__(self, world: World, command: list[str], output: Any) -> None:
         seconds, code, text = Path(command[-1]).read_text().split(" ", 2)
         output.write(text)
         world.started.append(Path(command[-1]).stem)
@@ -80,7 +81,7 @@ class World(unittest.TestCase):
 
     def longest_silence(self) -> float:
         times = [0.0, *(at for at, action, _ in self.calls if "Lifecycle" in action), self.now]
-        return max(later - earlier for earlier, later in zip(times, times[1:]))
+        return max(later - earlier for earlier, later in pairwise(times))
 
     def openssl(self, words: str) -> bytes:
         return subprocess.run(["openssl", *words.split()], cwd=self.directory, capture_output=True, check=True).stdout
