@@ -10,9 +10,9 @@ has_moto() { [ "$(cat "$venv/lab-ready" 2>/dev/null)" = "$moto" ]; }
 # Starts the emulator, and points every later command at it. Their home directory is a new one.
 start_plain() {
   if ! has_moto; then
-    echo "Installing $moto"
+    echo "Installing moto and the AWS CLI"
     python3 -m venv --clear "$venv"
-    "$venv/bin/python" -m pip install -q "$moto"
+    "$venv/bin/python" -m pip install -q -r lab/emulator/requirements.txt
     printf %s "$moto" >"$venv/lab-ready"
   fi
   rm -rf "$plain" && mkdir -p "$plain/home/.ssh"

@@ -11,7 +11,7 @@ use anyhow::{Context, Result};
 use crate::run;
 use crate::state::Lab;
 
-const MOTO: &str = include_str!("../emulator/requirements.txt").trim_ascii();
+const REQUIREMENTS: &str = include_str!("../emulator/requirements.txt").trim_ascii();
 
 /// What a node has, besides Debian's smallest system.
 const PACKAGES: &str = "systemd,systemd-sysv,dbus,openssh-server,sudo,iproute2,procps,ca-certificates,iputils-ping,kmod,\
@@ -62,7 +62,7 @@ pub fn install_moto(lab: &Lab) -> Result<()> {
     lab.lock_cache()?;
     let venv = lab.cache().join("venv");
     let marker = venv.join("lab-ready");
-    if fs::read_to_string(&marker).is_ok_and(|text| text == MOTO) {
+    if fs::read_to_string(&marker).is_ok_and(|text| text == REQUIREMENTS) {
         return Ok(());
     }
     let log = lab.cache().join("venv.log");
@@ -76,13 +76,13 @@ pub fn install_moto(lab: &Lab) -> Result<()> {
         Duration::from_secs(120),
     )?;
     run::step(
-        &format!("pip install {MOTO}"),
+        "pip install moto and the AWS CLI",
         // Python compiles the few modules that are imported. Compiling all of them would double the time.
-        Command::new(venv.join("bin/python")).args(["-m", "pip", "install", "-q", "--no-compile", MOTO]),
+        Command::new(venv.join("bin/python")).args(["-m", "pip", "install", "-q", "--no-compile"]).args(REQUIREMENTS.lines()),
         &log,
         Duration::from_secs(600),
     )?;
-    fs::write(marker, MOTO)?;
+    fs::write(marker, REQUIREMENTS)?;
     Ok(())
 }
 

@@ -23,8 +23,8 @@ pub fn environment(lab: &Lab) -> Vec<(&'static str, String)> {
         ("AWS_EC2_METADATA_DISABLED", "true".into()),
         ("HOME", lab.home().display().to_string()),
         ("KUBEWRIGHT_LAB", lab.dir.display().to_string()),
-        // the bundle's kubectl, where there is a bundle
-        ("PATH", format!("{}:{path}", lab.bundle().join("operator").display())),
+        // The bundle has kubectl. The virtual environment has the AWS CLI, and a Python with boto3.
+        ("PATH", format!("{}:{}:{path}", lab.bundle().join("operator").display(), lab.cache().join("venv/bin").display())),
     ]
 }
 
