@@ -7,9 +7,9 @@ use std::process::Command;
 use crate::scenario::desk::Desk;
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
-const TOP_DIRECTORY: &str = ".cargo .ci .github .gitignore ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md Cargo.lock Cargo.toml LICENSE \
-    README.md SECURITY.md benches clippy.toml clusters demo deny.toml docs lab package rust-toolchain.toml rustfmt.toml src state \
-    templates test tests";
+const TOP_DIRECTORY: &str = ".cargo .ci .github .gitignore .python-version ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md Cargo.lock \
+    Cargo.toml LICENSE README.md SECURITY.md benches clippy.toml clusters demo deny.toml docs lab package rust-toolchain.toml \
+    rustfmt.toml src state templates test tests";
 
 /// An archive without git's data is read through an empty repository, for its `.gitignore`.
 fn list_tracked(root: &Path) -> Vec<String> {
