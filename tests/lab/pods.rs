@@ -3,18 +3,20 @@
 use std::time::Duration;
 
 use crate::lab::account::account;
+use crate::lab::kubernetes::pods;
 use crate::support::cluster::{Cluster, Done, HA};
-use crate::support::lab::Lab;
+use crate::support::lab::{Lab, until, wait};
 use crate::support::machine::machines;
 
 const ORDINARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/lab/workloads/ordinary.yaml");
 const HALF_BROKEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/half_broken.yaml");
+const LIMIT: Duration = Duration::from_secs(900);
 const ROLL: [&str; 4] = ["rolling-update", "--all", "--instance-group", "nodes"];
 /// Only the first workers have this image.
 const RARE: &str = "registry.example.com/shop:1";
 
 fn run(cluster: &Cluster<'_>, words: &[&str]) -> Done {
-    cluster.run_within(&[words, &["--yes"]].concat(), Duration::from_secs(900))
+    cluster.run_within(&[words, &["--yes"]].concat(), LIMIT)
 }
 
 fn deploy(cluster: &Cluster<'_>, name: &str, image: &str, replicas: u32) {
@@ -54,6 +56,26 @@ fn keep_last_working_pod(cluster: &Cluster<'_>) {
     cluster.kubectl(&["delete", "deployment", "half"]);
 }
 
+/// The successor loses its network as soon as a pod is Ready on it. Kubernetes calls that pod Ready for most of a minute.
+fn outlast_dead_successor(cluster: &Cluster<'_>) {
+    deploy(cluster, "pair", "lab.local/toolbox:1", 2);
+    let (nodes, old) = (cluster.kubectl_nodes(), pods(cluster, "pair"));
+    let mut roll = cluster.start(&[&ROLL[..], &["--yes"]].concat());
+    let find_moved = || pods(cluster, "pair").into_iter().find(|pod| !pod.address.is_empty() && pod.node != old[0].node);
+    until("a Ready pod on the successor", LIMIT, || find_moved().is_some() && count_ready(cluster, "deployment/pair") == "2");
+    cluster.lab.ask(&["cut", &find_moved().expect("a pod").node]);
+
+    let done = Done { code: wait(&mut roll, LIMIT).code(), out: String::new(), err: cluster.said() };
+    done.expect(1).says(&["is back in service", "its Node has stopped renewing its Lease"]);
+    let now = pods(cluster, "pair");
+    assert!(now.iter().any(|pod| old.iter().any(|old| old.name == pod.name)), "no old pod has stayed: {now:?}");
+    assert_eq!(count_ready(cluster, "deployment/pair"), "2");
+    run(cluster, &["rolling-update", "--abort"]).expect(0);
+    assert_eq!(cluster.kubectl_nodes(), nodes);
+    assert_no_trace(cluster);
+    cluster.kubectl(&["delete", "deployment", "pair", "--wait=false"]);
+}
+
 pub fn keep_serving(lab: &Lab) {
     let before = account(lab);
     let cluster = Cluster::real(lab, "pods", false);
@@ -61,6 +83,7 @@ pub fn keep_serving(lab: &Lab) {
     let spec = cluster.spec(HA).count("control-plane", 1).count("nodes", 1).set("name = \"nodes\"", "rolling_update", settings);
     cluster.ok(&["create", "cluster", "-f", &cluster.write("pods.toml", &spec), "--yes"]);
     cluster.assert_ready(2);
+    outlast_dead_successor(&cluster);
     let old = cluster.kubectl_nodes();
     machines(lab).iter().for_each(|one| drop(one.sh(&format!("ctr -n k8s.io images tag --force lab.local/toolbox:1 {RARE}"))));
     deploy(&cluster, "till", RARE, 2);

@@ -2,6 +2,7 @@
 
 mod flaky;
 mod forecast;
+mod lost;
 mod ordinary;
 mod seeds;
 

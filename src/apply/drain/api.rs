@@ -15,12 +15,19 @@ use crate::rolling::workloads::Edit;
 pub(super) struct Api<'a> {
     world: &'a World,
     fleet: Arc<Fleet>,
-    /// By path, each object with the time at which it was read.
-    read: BTreeMap<String, (Timestamp, Arc<Value>)>,
+    /// By path.
+    read: BTreeMap<String, Answer>,
     /// The control plane's time at the last answer.
     pub now: Time,
     /// An object that changes was taken from an earlier answer, since this was last reset.
     pub has_reused: bool,
+}
+
+struct Answer {
+    asked: Timestamp,
+    /// The control plane's time.
+    answered: Time,
+    object: Arc<Value>,
 }
 
 /// How old an answer may be.
@@ -56,7 +63,7 @@ impl<'a> Api<'a> {
         for (path, age) in wanted {
             match (self.read.get(&path), age) {
                 (Some(_), Age::Any) => {}
-                (Some((at, _)), Age::Seconds(most)) if now.duration_since(*at).as_secs() < most => self.has_reused = true,
+                (Some(answer), Age::Seconds(most)) if now.duration_since(answer.asked).as_secs() < most => self.has_reused = true,
                 _ if paths.contains(&path) => {}
                 _ => paths.push(path),
             }
@@ -69,13 +76,19 @@ impl<'a> Api<'a> {
             return Err(format!("kubectl has printed {} of {} objects", objects.len(), paths.len()).into());
         }
         self.now = time;
-        self.read.extend(paths.into_iter().zip(objects).map(|(path, object)| (path, (now, Arc::new(object)))));
+        let answers = objects.into_iter().map(|object| Answer { asked: now, answered: time, object: Arc::new(object) });
+        self.read.extend(paths.into_iter().zip(answers));
         Ok(())
     }
 
     /// `Null`: it does not exist, or was not loaded.
     pub fn get(&self, path: &str) -> Arc<Value> {
-        self.read.get(path).map(|(_, object)| Arc::clone(object)).unwrap_or_default()
+        self.read.get(path).map(|answer| Arc::clone(&answer.object)).unwrap_or_default()
+    }
+
+    /// The control plane's time when this was read.
+    pub fn get_time(&self, path: &str) -> Time {
+        self.read.get(path).map_or(0, |answer| answer.answered)
     }
 
     /// For each edit, why it was refused. Only a cordon and the removal of a pod can be.

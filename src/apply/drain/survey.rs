@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::api::{Age, Api, Unanswered};
-use crate::inspect::workloads::{self as parse, RECEIPTS, Resource};
+use crate::inspect::workloads::{self as parse, RECEIPTS, Resource, SilentNodes};
 use crate::rolling::workloads::{Goal, Node, Owner, Pod, PodKind, Progress, Request, Survey, Workload};
 
 pub(super) const NODES: &str = "/api/v1/nodes";
+const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 /// Seconds after which a wait reads again what it has no reason to doubt.
 const RECHECK: Age = Age::Seconds(15);
 /// Labels that narrow the list of an operator's pods, if its object has no selector.
@@ -56,7 +57,9 @@ pub(super) async fn read_survey(
     api.has_reused = false;
     let (node, pods, receipts) =
         (format!("{NODES}/{}", encode(&request.node)), path_of_pods_on(&request.node), path_of_receipts());
-    api.load([&node, &pods, &receipts].map(|path| (path.clone(), Age::Fresh))).await?;
+    let age_of_lists = if matches!(freshness, Freshness::Whole) { Age::Fresh } else { RECHECK };
+    let own = [&node, &pods, &receipts].map(|path| (path.clone(), Age::Fresh));
+    api.load(own.into_iter().chain([(LEASES.to_owned(), age_of_lists)])).await?;
     let mut survey = Survey {
         now: api.now,
         node: parse::read_node(&api.get(&node)),
@@ -70,13 +73,6 @@ pub(super) async fn read_survey(
         return Ok(survey);
     }
     let has_failed = receipt.as_ref().is_some_and(|receipt| receipt.failure.is_some());
-    if is_preparing || has_failed || survey.node.is_none() {
-        api.load([(NODES.to_owned(), if matches!(freshness, Freshness::Whole) { Age::Fresh } else { RECHECK })]).await?;
-        survey.nodes = parse::read_nodes(&api.get(NODES));
-    }
-    if is_preparing || request.goal == Goal::Settle {
-        survey.daemons = read_daemons(api, request, &survey).await?;
-    }
     add_volumes(api, &mut survey.pods).await?;
     let mut owners =
         BTreeMap::from_iter(receipt.into_iter().flat_map(|receipt| receipt.debts).map(|debt| (debt.owner, debt.selector)));
@@ -84,12 +80,29 @@ pub(super) async fn read_survey(
         owners.extend(find_owners(api, &survey.pods).await?);
     }
     survey.workloads = read_workloads(api, owners, &survey.pods, freshness).await?;
+    let silent = SilentNodes::read(&api.get(LEASES), api.get_time(LEASES));
+    // The drained Node's own pods have to leave in waves, whatever its Lease says.
+    let pods = survey.workloads.values_mut().flat_map(|workload| &mut workload.pods);
+    pods.filter(|pod| pod.node != request.node).for_each(|pod| silent.mark(pod));
+    let is_one_down = survey.workloads.values().any(|workload| !workload.pods.iter().any(Pod::serves));
+    if is_preparing || has_failed || is_one_down || survey.node.is_none() {
+        api.load([(NODES.to_owned(), age_of_lists)]).await?;
+        survey.nodes = parse::read_nodes(&api.get(NODES));
+    }
+    if is_preparing || request.goal == Goal::Settle {
+        survey.daemons = read_daemons(api, request, &survey, &silent).await?;
+    }
     survey.now = api.now;
     Ok(survey)
 }
 
 /// The pods of DaemonSets on the heirs, with those that wait for room there, and those that are yet to be created.
-async fn read_daemons(api: &mut Api<'_>, request: &Request, survey: &Survey) -> Result<Vec<Pod>, Unanswered> {
+async fn read_daemons(
+    api: &mut Api<'_>,
+    request: &Request,
+    survey: &Survey,
+    silent: &SilentNodes,
+) -> Result<Vec<Pod>, Unanswered> {
     let heirs = request.list_heirs(survey);
     if heirs.is_empty() {
         return Ok(vec![]);
@@ -100,6 +113,7 @@ async fn read_daemons(api: &mut Api<'_>, request: &Request, survey: &Survey) -> 
     api.load(Vec::from_iter(paths.iter().map(|path| (path.clone(), Age::Fresh)))).await?;
     let mut seen = Vec::from_iter(paths.iter().flat_map(|path| parse::read_pods(&api.get(path))).chain(survey.pods.clone()));
     seen.retain(|pod| pod.kind == PodKind::Daemon);
+    seen.iter_mut().for_each(|pod| silent.mark(pod));
     let noted = survey.receipts.get(&request.node).into_iter().flat_map(|receipt| &receipt.daemon_sets);
     let own = seen.iter().filter(|pod| pod.node == request.node).filter_map(|pod| pod.controller.as_ref());
     let find =

@@ -1,5 +1,6 @@
 //! The objects of the Kubernetes API as the values of [`crate::rolling::workloads`].
 
+mod leases;
 mod pods;
 mod quantity;
 
@@ -10,6 +11,7 @@ use serde_json::Value;
 use super::json::{annotation, condition, list, map, name, number, requirements, text, time};
 use crate::clean::line as clean;
 use crate::rolling::workloads::{Mark, Node, Owner, Pod, Receipt, Taint, WAIT, Workload};
+pub use leases::SilentNodes;
 pub use pods::{add_volume, expect_daemon, read_pods};
 
 /// The ConfigMap in `kube-system` that has a receipt for each Node.

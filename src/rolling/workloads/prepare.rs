@@ -52,7 +52,7 @@ impl<'a> Drain<'a> {
         let cordon = (!receipt.debts.is_empty()).then_some(Edit::Cordon);
         edits.extend([self.save(receipt)].into_iter().chain(cordon));
         // A pod that was terminated with its machine looks Ready until Kubernetes collects it, and must not pass for a survivor.
-        let is_orphan = |pod: &&Pod| pod.serves() && survey.nodes.iter().all(|node| node.name != pod.node);
+        let is_orphan = |pod: &&Pod| pod.looks_ready() && survey.nodes.iter().all(|node| node.name != pod.node);
         edits.extend(survey.workloads.values().flat_map(|workload| &workload.pods).filter(is_orphan).map(Edit::evict));
         Move { edits, then: Then::Look }
     }

@@ -12,7 +12,7 @@ pub struct Survey {
     pub now: Time,
     /// The Node that is drained; `None`: it is gone.
     pub node: Option<Node>,
-    /// All Nodes. Between the first wave and the last, they are not listed.
+    /// All Nodes. Between the first wave and the last, they are listed only while a workload is down.
     pub nodes: Vec<Node>,
     /// The pods of the Node that is drained.
     pub pods: Vec<Pod>,
@@ -135,6 +135,8 @@ pub enum Obstacle {
     Starting,
     /// It has started, and its readiness probe fails.
     Unready,
+    /// Its Node is late with its Lease, so its status may be out of date. Kubernetes takes a minute to notice a dead machine.
+    SilentNode,
 }
 
 /// What the drain of one Node owes to the workloads. Later releases read it, so fields are only added.
@@ -195,17 +197,24 @@ impl Receipt {
 impl Pod {
     pub const TEMPLATE_HASH: &str = "pod-template-hash";
 
-    pub fn serves(&self) -> bool {
+    /// What Kubernetes says. It decides what a drain owes, so that a late Lease lowers no debt.
+    pub fn looks_ready(&self) -> bool {
         self.ready_since.is_some() && !self.is_terminating
+    }
+
+    /// What a drain may rely on.
+    pub fn serves(&self) -> bool {
+        self.looks_ready() && self.obstacle != Obstacle::SilentNode
     }
 
     pub fn has_served(&self, seconds: Time, now: Time) -> bool {
         self.serves() && (seconds == 0 || self.ready_since.is_some_and(|since| now >= since.saturating_add(seconds)))
     }
 
-    /// Whether it serves, and its replacement can be expected to. One crash is forgiven after a minute, and more after ten.
+    /// Whether it looks Ready, and its replacement can be expected to. One crash is forgiven after a minute, and more after ten.
     pub fn works(&self, now: Time) -> bool {
-        self.serves() && self.crashes.is_none_or(|(count, last)| now >= last.saturating_add(if count > 1 { 600 } else { 60 }))
+        self.looks_ready()
+            && self.crashes.is_none_or(|(count, last)| now >= last.saturating_add(if count > 1 { 600 } else { 60 }))
     }
 
     /// Its owner, as far as the pod itself tells it.
@@ -229,6 +238,13 @@ impl Pod {
             finalizers => format!("is still terminating, and has the finalizer {finalizers}"),
         };
         format!("pod {}{place} {state}", self.name)
+    }
+}
+
+impl Survey {
+    /// A cordoned Node does not count, because it may be down for a planned reboot.
+    pub(super) fn is_on_lost_node(&self, pod: &Pod) -> bool {
+        self.nodes.iter().any(|node| node.name == pod.node && !node.is_ready && !node.is_cordoned)
     }
 }
 

@@ -94,11 +94,13 @@ impl<'a> Drain<'a> {
     fn list_failed(self, receipt: &Receipt, tally: &Tally<'a>) -> Vec<&'a Pod> {
         let has_failed = |pod: &&Pod| {
             let has_had_its_time = pod.created < receipt.last_wave && receipt.failure.as_deref() != Some(HALTED);
+            let has_no_data = tally.workload.is_stateless && pod.claims.is_empty();
             match pod.obstacle {
+                _ if self.survey.is_on_lost_node(pod) => has_no_data,
                 Obstacle::Failing => has_had_its_time || !self.has_failed_mark(&pod.node),
                 Obstacle::NotStarted => has_had_its_time,
-                Obstacle::Unready => has_had_its_time && tally.workload.is_stateless && pod.claims.is_empty(),
-                Obstacle::Starting | Obstacle::Unschedulable(_) => false,
+                Obstacle::Unready => has_had_its_time && has_no_data,
+                Obstacle::Starting | Obstacle::Unschedulable(_) | Obstacle::SilentNode => false,
             }
         };
         // The replacement that fails may be that of an earlier drain, whose machine is gone.

@@ -75,6 +75,11 @@ impl<'a> Drain<'a> {
         let keeps_returning =
             self.progress.returned.get(&debt.owner).is_some_and(|pods| pods.len() > debt.here as usize + RETURNS);
         let lacks_room = serving < target && without_room > 0 && !pods.iter().any(is_starting);
+        // Kubernetes would replace such a pod only after five minutes, and the workload is down meanwhile.
+        let is_lost = |pod: &Pod| {
+            pod.created >= receipt.begun && !pod.is_terminating && pod.node != request.node && self.survey.is_on_lost_node(pod)
+        };
+        let is_down_with_node = serving == 0 && pods.iter().any(is_lost);
         Tally {
             debt,
             workload,
@@ -84,7 +89,7 @@ impl<'a> Drain<'a> {
             keeps_returning,
             has_soaked: soaked().count() >= target || soaked().any(|pod| pod.created >= receipt.begun),
             is_stranded: may_strand && (lacks_room || (keeps_returning && serving == here)),
-            deadline: newest.clamp(stopped, latest).saturating_add(allowed),
+            deadline: if is_down_with_node { 0 } else { newest.clamp(stopped, latest).saturating_add(allowed) },
         }
     }
 

@@ -91,6 +91,7 @@ impl Kube {
             ["api", "v1", "nodes", name] => self.nodes.get(*name).map_or(Value::Null, |node| show_node(name, node)),
             ["api", "v1", "pods"] => pods(&|pod| pod.node.as_deref().unwrap_or_default() == last),
             ["api", "v1", "namespaces", namespace, "pods"] => pods(&|pod| *namespace == "shop" && pod.app == last),
+            [.., "kube-node-lease", "leases"] => list(self.nodes.iter().map(|(name, node)| self.show_lease(name, node))),
             [.., "configmaps", "kubewright-drains"] => json!({"data": self.receipts}),
             [.., "persistentvolumeclaims", name] => json!({"spec": {"volumeName": name}}),
             [.., "persistentvolumes", _] => json!({"spec": {"accessModes": ["ReadWriteOnce"]}}),
@@ -112,6 +113,12 @@ impl Kube {
             }
             _ => panic!("the stand-in does not know {path}"),
         }
+    }
+
+    fn show_lease(&self, name: &str, node: &Node) -> Value {
+        let alive = node.lost.unwrap_or(self.now);
+        let renewed = alive - (alive - node.created) % 10;
+        json!({"metadata": {"name": name, "managedFields": [{"time": time(renewed)}]}, "spec": {"leaseDurationSeconds": 40}})
     }
 
     fn list_budgets(&self) -> Value {
@@ -193,6 +200,7 @@ impl Kube {
             (_, _, None, _) => {
                 container("Pending", json!({"name": "main", "state": {"waiting": {"reason": "ContainerCreating"}}}))
             }
+            _ if super::find_loss(&self.nodes, pod).is_some() => container("Running", json!({"name": "main", "ready": true})),
             (.., Some(Fault::Pull)) => container(
                 "Pending",
                 json!({"name": "main", "state": {"waiting": {"reason": "ImagePullBackOff", "message": "no such host"}}}),

@@ -14,6 +14,9 @@ use tokio::time::Instant;
 const EPOCH: u64 = 1_767_225_600;
 /// Seconds that a pod takes to terminate.
 const STOP: u64 = 5;
+/// Seconds after the loss of a machine at which its Node and its pods are marked as not Ready, and at which the pods are evicted.
+const GRACE: u64 = 50;
+const TOLERATION: u64 = GRACE + 300;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Kind {
@@ -85,6 +88,8 @@ pub struct Node {
     pub is_worker: bool,
     pub is_new: bool,
     pub is_down: bool,
+    /// The second at which its machine has died. Kubernetes learns of that later.
+    pub lost: Option<u64>,
     pub is_cordoned: bool,
     pub marks: BTreeSet<Mark>,
     created: u64,
@@ -112,6 +117,10 @@ impl Pod {
     }
 }
 
+fn find_loss(nodes: &BTreeMap<String, Node>, pod: &Pod) -> Option<u64> {
+    nodes.get(pod.node.as_ref()?)?.lost
+}
+
 pub struct Kube {
     pub now: u64,
     pub apps: BTreeMap<String, App>,
@@ -122,7 +131,7 @@ pub struct Kube {
     pub capacity: usize,
     /// The seconds that a machine takes to join, or to be changed in place.
     pub boot: u64,
-    /// By workload, the fewest Ready pods that it has had.
+    /// By workload, the fewest Ready pods that it has had on living machines.
     pub least: BTreeMap<String, usize>,
     /// `(second, Node, workload)` of every pod that was evicted or deleted.
     pub removed: Vec<(u64, String, String)>,
@@ -196,7 +205,9 @@ impl Kube {
         while self.now < EPOCH + self.begun.elapsed().as_secs() {
             self.now += 1;
             let now = self.now;
-            let is_kept = |pod: &Pod| self.apps.get(&pod.app).is_some_and(|app| app.has_finalizer);
+            self.notice_lost_nodes();
+            let is_kept =
+                |pod: &Pod| self.apps.get(&pod.app).is_some_and(|app| app.has_finalizer) || find_loss(&self.nodes, pod).is_some();
             self.pods.retain(|pod| pod.deleted.is_none_or(|at| now < at + STOP) || is_kept(pod));
             for app in Vec::from_iter(self.apps.values().cloned()) {
                 self.control(&app);
@@ -207,8 +218,24 @@ impl Kube {
         }
     }
 
+    fn notice_lost_nodes(&mut self) {
+        for node in self.nodes.values_mut() {
+            node.is_down |= node.lost.is_some_and(|lost| self.now >= lost + GRACE);
+        }
+        for pod in &mut self.pods {
+            let Some(lost) = find_loss(&self.nodes, pod) else { continue };
+            pod.ready = pod.ready.filter(|_| self.now < lost + GRACE);
+            pod.deleted = pod.deleted.or((self.now >= lost + TOLERATION).then_some(self.now));
+        }
+    }
+
+    /// Its Ready pods on living machines.
+    pub fn count_serving(&self, app: &str) -> usize {
+        self.pods.iter().filter(|pod| pod.app == app && pod.serves() && find_loss(&self.nodes, pod).is_none()).count()
+    }
+
     fn note_least(&mut self, app: &str) {
-        let ready = self.count_ready(app);
+        let ready = self.count_serving(app);
         self.least.entry(app.into()).and_modify(|least| *least = ready.min(*least)).or_insert(ready);
     }
 
@@ -283,7 +310,9 @@ impl Kube {
     fn start(&mut self, app: &App) {
         let mounted = self.pods.iter().find(|pod| pod.app == app.name && pod.started.is_some()).and_then(|pod| pod.node.clone());
         for pod in self.pods.iter_mut().filter(|pod| pod.app == app.name && pod.deleted.is_none()) {
-            let Some(node) = pod.node.as_ref().and_then(|name| self.nodes.get(name)) else { continue };
+            let Some(node) = pod.node.as_ref().and_then(|name| self.nodes.get(name)).filter(|node| node.lost.is_none()) else {
+                continue;
+            };
             if pod.started.is_none() && (app.claim.is_none() || mounted.is_none() || mounted == pod.node) {
                 pod.started = Some(self.now);
             }
