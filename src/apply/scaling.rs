@@ -27,7 +27,7 @@ const ONE_ATTEMPT: Duration = Duration::from_secs(30);
 pub(super) async fn until(world: &World, watch: &Watch, action: &Action, name: &str, until: Capacity) -> Result<(), Failure> {
     let (scope, factor) = (Scope::Uid(world.uid.clone()), world.record.state().model.timeout_factor);
     let (mut poll, mut fewest, mut paused) = (world.clock.poll(DEADLINE * factor), u32::MAX, Duration::ZERO);
-    let mut launches = Launches::default();
+    let (mut launches, mut superseded) = (Launches::default(), BTreeSet::new());
     loop {
         let (now, waited) = (world.clock.now(), poll.waited());
         let what = match watch.groups.after(world, now - paused / 2, world.cloud.scaling_groups(&scope)).await {
@@ -44,7 +44,8 @@ pub(super) async fn until(world: &World, watch: &Watch, action: &Action, name: &
                         (poll, fewest) = (world.clock.poll(DEADLINE * factor), left);
                     }
                     if let Capacity::Serving { .. } = until {
-                        refuse_failed(world, group, &mut launches).await?;
+                        superseded.extend(list_superseded(&world.record.state(), group));
+                        refuse_failed(world, group, &superseded, &mut launches).await?;
                     }
                     what
                 }
@@ -106,12 +107,31 @@ impl Launches {
     }
 }
 
+/// The machines that have not joined, and are of an earlier launch template. Their failure says nothing about the group's current one.
+fn list_superseded(state: &State, group: &ScalingGroup) -> Vec<String> {
+    let current = state.resources.iter().find_map(|(resource, recorded)| match resource {
+        ResourceId::LaunchTemplate(name) if group.template.as_ref() == Some(&recorded.id) => {
+            Some(format!("{}/{name}", state.cluster))
+        }
+        _ => None,
+    });
+    let is_superseded =
+        |member: &&Member| current.is_some() && !member.serves() && member.template.is_some() && member.template != current;
+    group.members.iter().filter(is_superseded).map(|member| member.id.clone()).collect()
+}
+
 /// A group tries for ever and tells nobody.
-async fn refuse_failed(world: &World, group: &ScalingGroup, launches: &mut Launches) -> Result<(), Failure> {
-    let activities = match world.cloud.activities(&group.name).await {
+async fn refuse_failed(
+    world: &World,
+    group: &ScalingGroup,
+    superseded: &BTreeSet<String>,
+    launches: &mut Launches,
+) -> Result<(), Failure> {
+    let mut activities = match world.cloud.activities(&group.name).await {
         Err(error) if error.class.is_transient() || is_unknown(&error) => return Ok(()),
         answer => answer.map_err(Failure::Cloud)?,
     };
+    activities.retain(|activity| activity.instance().is_none_or(|id| !superseded.contains(id)));
     let failed = failed_launch(&activities);
     let gives_up = launches.gives_up(failed, group.members.iter().any(Member::is_pending), world.clock.now());
     match failed.filter(|_| gives_up) {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use kubewright::cli::outside::Outside as _;
 use kubewright::cloud::fake::{Fault, console_text};
 use kubewright::desired::scaling::bootstrap_digest;
-use kubewright::observed::KmsKey;
+use kubewright::observed::{Activity, KmsKey};
 use kubewright::store::{Location, Recorder};
 use kubewright::task::NodeTask;
 
@@ -30,6 +30,31 @@ async fn a_wait_outlasts_two_failed_launches_but_not_a_quota_or_a_key() {
         let ran = world.run(&["scale", "nodes", "--count", "2", "--yes"]).await;
         let _ = if tried == failures { ran.expect(0) } else { ran.says(&["Failed", why]) };
         assert_eq!(world.cloud.edit(|account| account.scaling.failures.len()), failures - tried, "{why}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_join_ends_a_wait_only_if_its_launch_template_is_the_current_one() {
+    for is_current in [true, false] {
+        let (world, group) = (World::of(&scaled(1, 5)).await, format!("nodes.{NAME}"));
+        let abandoning = async {
+            tokio::time::sleep(Duration::from_secs(10)).await;
+            if !is_current {
+                let earlier = Some(format!("{NAME}/nodes/1.34.2-0000000000-000000"));
+                world.cloud.edit(|account| account.scaling.groups.get_mut(&group).unwrap().members[1].template = earlier);
+            }
+            tokio::time::sleep(Duration::from_secs(20)).await;
+            world.cloud.edit(|account| {
+                let member = &account.scaling.groups[&group].members[1];
+                assert!(member.is_pending());
+                let description = format!("Launching a new EC2 instance: {}", member.id);
+                let failure = Some("Instance failed to complete user's Lifecycle Action".into());
+                let activity = Activity { id: "abandoned".into(), description, failure, is_finished: true };
+                account.scaling.activities.insert(group.clone(), activity);
+            });
+        };
+        let ran = tokio::join!(world.run(&["scale", "nodes", "--count", "2", "--yes"]), abandoning).0;
+        let _ = if is_current { ran.says(&["Failed", "Lifecycle Action"]) } else { ran.expect(0) };
     }
 }
 
