@@ -210,6 +210,7 @@ mod tests {
             let (_, text) = rendered(&cluster).unwrap().pop().unwrap();
             assert!(text.contains(&format!("autoscaler:v1.{minor}.")) && !text.contains(&format!("v1.{minor}.0")), "{text}");
             assert!(text.contains("\"--startup-taint=node.cilium.io/agent-not-ready\""), "{text}");
+            assert!(text.contains(&format!("\"--status-taint={}\"", crate::rolling::workloads::Mark::Failed.key())), "{text}");
             for label in &labels {
                 assert!(text.contains(&format!("\"--balancing-ignore-label={label}\"")), "{label}: {text}");
             }

@@ -11,13 +11,15 @@ use crate::lab::kubernetes::{deploy_steady, pods};
 use crate::lab::minors::apply_flannel;
 use crate::lab::permissions::log_in;
 use crate::lab::probe::{Probe, assert_none_failed, now};
-use crate::lab::scaling::{aws, eventually, example, plane, ready};
+use crate::lab::scaling::{aws, eventually, example, of_node, plane, ready};
 use crate::lab::settings::with;
 use crate::support::cluster::{Cluster, Spec};
 use crate::support::lab::{Lab, until};
 
 const PENDING: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/autoscaler.yaml");
 const CILIUM_TAINT: &str = "node.cilium.io/agent-not-ready:NoSchedule";
+/// Only the first worker has this image.
+const RARE: &str = "registry.example.com/shop:1";
 const OPERATOR: &str = "scaler";
 /// The lab's endpoints, and seconds in place of waits of ten minutes.
 const FLAGS: &str = r#"
@@ -45,8 +47,9 @@ pub fn adds_and_removes_a_machine(lab: &Lab) {
     cluster.ok(&["update", "--detailed-exitcode"]);
     shrinks_without_a_failed_request(&cluster, &workers);
     cluster.ok(&["validate", "--wait", "3m"]);
-    assert_nothing_was_refused(&cluster);
     assert_only_its_role_has_scaled(&cluster);
+    spares_a_failed_roll(&cluster);
+    assert_nothing_was_refused(&cluster);
 
     done(&cluster, &["delete", "cluster", &cluster.name, "--purge"], &[]).says(&["0 remain"]);
     crate::lab::pod_roles::remove_buckets(lab);
@@ -59,6 +62,7 @@ fn write_spec(cluster: &Cluster<'_>, mirror: &str) -> Spec {
     let boundary = kubewright::desired::boundary::arn(&cluster.name, "aws", "123456789012");
     let spec = example(cluster).set("[features]", "cluster_autoscaler", "true");
     let spec = with(&spec, "[features]", "pod_roles = true").set("[iam]", "permissions_boundary", &format!("'{boundary}'"));
+    let spec = spec.set("name = \"nodes\"", "rolling_update", "{ wait_for_pods = '60s' }");
     let spec = spec.0.replace("spot = true\n", "spot = true\ntaints = ['spot=true:NoSchedule']\n");
     Spec(format!("{spec}{FLAGS}\n[[registries]]\nname = 'registry.k8s.io'\nmirrors = ['{mirror}']\n"))
 }
@@ -132,6 +136,27 @@ fn shrinks_without_a_failed_request(cluster: &Cluster<'_>, workers: &BTreeSet<St
     eventually("the end of their instances", || BTreeSet::from_iter(list_workers(cluster)) == expected);
     let sizes = "--query=AutoScalingGroups[].DesiredCapacity";
     assert_eq!(aws(cluster.lab, &["autoscaling", "describe-auto-scaling-groups", sizes]), "0\t1");
+}
+
+/// Both the old machine and its successor look unneeded for longer than the autoscaler waits, and the successor gets a taint.
+fn spares_a_failed_roll(cluster: &Cluster<'_>) {
+    cluster.kubectl(&["delete", "deployment", "steady"]);
+    let old = list_nodes(cluster).remove(0);
+    of_node(cluster.lab, &old).sh(&format!("ctr -n k8s.io images tag --force lab.local/toolbox:1 {RARE}"));
+    cluster.kubectl(&["create", "deployment", "till", "--image", RARE, "--replicas=2", "--", "/usr/local/bin/toolbox", "serve"]);
+    cluster.kubectl(&["rollout", "status", "deployment/till", "--timeout=120s"]);
+    let before = pods(cluster, "till");
+
+    let roll = ["rolling-update", "--all", "--instance-group", "nodes", "--yes"];
+    cluster.run_within(&roll, Duration::from_secs(900)).expect(1).says(&["is back in service"]);
+    assert!(pods(cluster, "till").iter().any(|pod| before.iter().any(|old| old.name == pod.name)), "no old pod has stayed");
+    // Nothing is to happen for twice the time after which an unneeded machine is removed.
+    std::thread::sleep(Duration::from_secs(40));
+    assert_eq!((list_nodes(cluster).len(), ready(cluster, "nodes").len()), (2, 2));
+
+    cluster.kubectl(&["apply", "-f", PENDING]);
+    cluster.kubectl(&["delete", "deployment", "job"]);
+    cluster.kubectl(&["rollout", "status", "deployment/pair", "--timeout=200s"]);
 }
 
 /// The autoscaler carries on after many refusals of the API server and of AWS, and only logs them.

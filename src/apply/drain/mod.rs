@@ -180,9 +180,10 @@ pub async fn finish(world: &World, fleet: Fleet, ending: Ending) -> Result<(), F
 }
 
 /// Removes the marks from the Nodes. After a failure, the successor keeps its taint and the old machine its annotation, for `--abort`.
+/// cluster-autoscaler has to keep both: it would lower the group's capacity, and the next run would drain the old machine without a successor.
 pub async fn tidy_up(world: &World, fleet: &Arc<Fleet>, ending: Ending) {
     let is_complete = ending == Ending::Complete;
-    let marks: &[Mark] = if is_complete { &Mark::ALL } else { &[Mark::Outdated, Mark::Kept] };
+    let marks: &[Mark] = if is_complete { &Mark::ALL } else { &[Mark::Outdated] };
     if (is_complete || world.drains.has_edited())
         && let Err(Unanswered { why, .. }) = remove_traces(world, fleet, marks, is_complete).await
         && world.drains.has_edited()

@@ -14,7 +14,7 @@ pub const ADDON: BuiltIn = BuiltIn {
     values: |cluster, _| {
         json!({
             "cluster": cluster.name, "region": cluster.region(), "ignored_labels": LABELS_THAT_DIFFER,
-            "startup_taint": CILIUM_TAINT,
+            "startup_taint": CILIUM_TAINT, "status_taint": FAILED_PODS_TAINT,
         })
     },
     images: &[Image::always("autoscaler", &pins::AUTOSCALER).reserving("address cloud-provider leader-elect")],
@@ -28,6 +28,9 @@ pub const ADDON: BuiltIn = BuiltIn {
 /// A new Node can be Ready before Cilium removes this taint. Unless cluster-autoscaler expects it, it launches another machine for the
 /// same pod. Every cluster gets the flag, because one with `cni = "none"` may run Cilium too.
 const CILIUM_TAINT: &str = "node.cilium.io/agent-not-ready";
+
+/// cluster-autoscaler expects a group's new Nodes to look like a running one. With this taint, it would launch none.
+const FAILED_PODS_TAINT: &str = "kubewright.io/failed-pods";
 
 /// cluster-autoscaler balances only groups whose Nodes have the same labels, apart from these and a list of its own.
 const LABELS_THAT_DIFFER: [&str; 5] = [

@@ -42,7 +42,7 @@ pub enum Mark {
     Failed,
     /// An annotation: this machine has returned to service, so `--abort` keeps it.
     TakenBack,
-    /// An annotation, beside the one that keeps cluster-autoscaler from removing a successor that is still empty.
+    /// An annotation, beside the one that keeps cluster-autoscaler from removing a drained machine or its successor.
     Kept,
 }
 
@@ -55,7 +55,7 @@ impl Mark {
             Self::Outdated => "kubewright.io/outdated",
             Self::Failed => "kubewright.io/failed-pods",
             Self::TakenBack => "kubewright.io/taken-back",
-            Self::Kept => "kubewright.io/successor",
+            Self::Kept => "kubewright.io/kept",
         }
     }
 

@@ -22,7 +22,9 @@ impl<'a> Drain<'a> {
             edits.extend(Mark::Failed.lift_from(survey.nodes.iter().filter(|node| !is_outdated(node))));
         }
         if request.has_autoscaler {
-            edits.extend(Mark::Kept.put_on(heirs.iter().copied().filter(|heir| !heir.is_kept_by_hand)));
+            // It would remove a successor that is still empty, or evict the pods that this drain holds back.
+            let needed = heirs.iter().copied().chain([node]);
+            edits.extend(Mark::Kept.put_on(needed.filter(|node| !node.is_kept_by_hand)));
         }
         let daemons = survey.pods.iter().filter(|pod| pod.kind == PodKind::Daemon && pod.works(survey.now) && !pod.is_exempt);
         let daemon_sets = Vec::from_iter(daemons.filter_map(|pod| pod.controller.clone()));
