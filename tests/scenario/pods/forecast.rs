@@ -1,6 +1,7 @@
 //! What dry runs say of the pods that they would evict.
 
 use super::{running, spec, web};
+use crate::support::beside::scaled;
 use crate::support::kube::{App, Kind};
 use crate::support::world::*;
 
@@ -45,6 +46,17 @@ async fn a_taint_and_requests_that_no_new_machine_suits_are_named() {
     ] {
         let file = world.spec(&edit(&edited, "name = \"nodes\"", "name = \"others\""));
         let _ = world.enter(&format!("update -f {file}")).await.expect(0).says(&[says]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_plan_that_scales_a_group_in_says_that_it_waits_for_no_pod() {
+    let world = World::of(&scaled(1, 4)).await;
+    let _ = world.enter("scale nodes --count 3 --yes").await.expect(0).silent_about("scales in");
+    let _ = world.enter(&format!("update -f {}", world.spec(&scaled(1, 3)))).await.expect(0).silent_about("scales in");
+    let lower = world.spec(&scaled(1, 2));
+    for line in [format!("update -f {lower}"), format!("reconcile -f {lower}"), "scale nodes --count 2".into()] {
+        let _ = world.enter(&line).await.expect(0).says(&["nodes scales in", "only a PodDisruptionBudget"]);
     }
 }
 

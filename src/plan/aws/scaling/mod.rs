@@ -153,6 +153,12 @@ fn plan_group(builder: &mut Builder<'_>, group: &InstanceGroup, launch: &Launch,
             .warnings
             .push(format!("instance group {}: running machines keep their tags; new ones get the spec's", group.name));
     }
+    if have.is_some_and(|have| desired < have.desired.min(have.serving())) {
+        builder.plan.warnings.push(format!(
+            "instance group {} scales in: AWS chooses the machines, and only a PodDisruptionBudget makes them wait until their pods are Ready elsewhere",
+            group.name
+        ));
+    }
     if let Some(summary) = builder.plan.groups.iter_mut().find(|summary| summary.name == group.name) {
         let [there, behind] = [there, behind].map(|number| u32::try_from(number).unwrap_or(u32::MAX));
         (summary.have, summary.want, summary.behind) = (summary.have.max(there), desired, behind);
