@@ -62,7 +62,7 @@ fn write_spec(cluster: &Cluster<'_>, mirror: &str) -> Spec {
     let boundary = kubewright::desired::boundary::arn(&cluster.name, "aws", "123456789012");
     let spec = example(cluster).set("[features]", "cluster_autoscaler", "true");
     let spec = with(&spec, "[features]", "pod_roles = true").set("[iam]", "permissions_boundary", &format!("'{boundary}'"));
-    let spec = spec.set("name = \"nodes\"", "rolling_update", "{ wait_for_pods = '60s' }");
+    let spec = Spec(spec.0.replace("name = \"nodes\"\n", "name = 'nodes'\nrolling_update.wait_for_pods = '60s'\n"));
     let spec = spec.0.replace("spot = true\n", "spot = true\ntaints = ['spot=true:NoSchedule']\n");
     Spec(format!("{spec}{FLAGS}\n[[registries]]\nname = 'registry.k8s.io'\nmirrors = ['{mirror}']\n"))
 }
