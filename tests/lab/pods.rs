@@ -66,7 +66,7 @@ fn outlast_dead_successor(cluster: &Cluster<'_>) {
     cluster.lab.ask(&["cut", &find_moved().expect("a pod").node]);
 
     let done = Done { code: wait(&mut roll, LIMIT).code(), out: String::new(), err: cluster.said() };
-    done.expect(1).says(&["is back in service", "its Node has stopped renewing its Lease"]);
+    done.expect(1).says(&["is back in service", "its kubelet has sent no recent heartbeat"]);
     let now = pods(cluster, "pair");
     assert!(now.iter().any(|pod| old.iter().any(|old| old.name == pod.name)), "no old pod has stayed: {now:?}");
     assert_eq!(count_ready(cluster, "deployment/pair"), "2");

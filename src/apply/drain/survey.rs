@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::api::{Age, Api, Unanswered};
-use crate::inspect::workloads::{self as parse, RECEIPTS, Resource, SilentNodes};
-use crate::rolling::workloads::{Goal, Node, Owner, Pod, PodKind, Progress, Request, Survey, Workload};
+use crate::inspect::workloads::{self as parse, Heartbeats, RECEIPTS, Resource};
+use crate::rolling::workloads::{Goal, Node, Obstacle, Owner, Pod, PodKind, Progress, Request, Survey, Workload};
 
 pub(super) const NODES: &str = "/api/v1/nodes";
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
@@ -59,7 +59,9 @@ pub(super) async fn read_survey(
         (format!("{NODES}/{}", encode(&request.node)), path_of_pods_on(&request.node), path_of_receipts());
     let age_of_lists = if matches!(freshness, Freshness::Whole) { Age::Fresh } else { RECHECK };
     let own = [&node, &pods, &receipts].map(|path| (path.clone(), Age::Fresh));
-    api.load(own.into_iter().chain([(LEASES.to_owned(), age_of_lists)])).await?;
+    let age_of_leases =
+        if matches!(freshness, Freshness::Since(last) if has_silent_pod(last)) { Age::Fresh } else { age_of_lists };
+    api.load(own.into_iter().chain([(LEASES.to_owned(), age_of_leases)])).await?;
     let mut survey = Survey {
         now: api.now,
         node: parse::read_node(&api.get(&node)),
@@ -80,20 +82,25 @@ pub(super) async fn read_survey(
         owners.extend(find_owners(api, &survey.pods).await?);
     }
     survey.workloads = read_workloads(api, owners, &survey.pods, freshness).await?;
-    let silent = SilentNodes::read(&api.get(LEASES), api.get_time(LEASES));
+    let heartbeats = Heartbeats::read(&api.get(LEASES), api.get_time(LEASES));
     // The drained Node's own pods have to leave in waves, whatever its Lease says.
     let pods = survey.workloads.values_mut().flat_map(|workload| &mut workload.pods);
-    pods.filter(|pod| pod.node != request.node).for_each(|pod| silent.mark(pod));
+    pods.filter(|pod| pod.node != request.node).for_each(|pod| heartbeats.mark_if_silent(pod));
     let is_one_down = survey.workloads.values().any(|workload| !workload.pods.iter().any(Pod::serves));
     if is_preparing || has_failed || is_one_down || survey.node.is_none() {
         api.load([(NODES.to_owned(), age_of_lists)]).await?;
         survey.nodes = parse::read_nodes(&api.get(NODES));
     }
     if is_preparing || request.goal == Goal::Settle {
-        survey.daemons = read_daemons(api, request, &survey, &silent).await?;
+        survey.daemons = read_daemons(api, request, &survey, &heartbeats).await?;
     }
     survey.now = api.now;
     Ok(survey)
+}
+
+fn has_silent_pod(survey: &Survey) -> bool {
+    let mut pods = survey.workloads.values().flat_map(|workload| &workload.pods).chain(&survey.daemons);
+    pods.any(|pod| pod.obstacle == Obstacle::SilentNode)
 }
 
 /// The pods of DaemonSets on the heirs, with those that wait for room there, and those that are yet to be created.
@@ -101,7 +108,7 @@ async fn read_daemons(
     api: &mut Api<'_>,
     request: &Request,
     survey: &Survey,
-    silent: &SilentNodes,
+    heartbeats: &Heartbeats,
 ) -> Result<Vec<Pod>, Unanswered> {
     let heirs = request.list_heirs(survey);
     if heirs.is_empty() {
@@ -113,7 +120,7 @@ async fn read_daemons(
     api.load(Vec::from_iter(paths.iter().map(|path| (path.clone(), Age::Fresh)))).await?;
     let mut seen = Vec::from_iter(paths.iter().flat_map(|path| parse::read_pods(&api.get(path))).chain(survey.pods.clone()));
     seen.retain(|pod| pod.kind == PodKind::Daemon);
-    seen.iter_mut().for_each(|pod| silent.mark(pod));
+    seen.iter_mut().for_each(|pod| heartbeats.mark_if_silent(pod));
     let noted = survey.receipts.get(&request.node).into_iter().flat_map(|receipt| &receipt.daemon_sets);
     let own = seen.iter().filter(|pod| pod.node == request.node).filter_map(|pod| pod.controller.as_ref());
     let find =

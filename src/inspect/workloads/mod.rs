@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::json::{annotation, condition, list, map, name, number, requirements, text, time};
 use crate::clean::line as clean;
 use crate::rolling::workloads::{Mark, Node, Owner, Pod, Receipt, Taint, WAIT, Workload};
-pub use leases::SilentNodes;
+pub use leases::Heartbeats;
 pub use pods::{add_volume, expect_daemon, read_pods};
 
 /// The ConfigMap in `kube-system` that has a receipt for each Node.

@@ -135,7 +135,7 @@ pub enum Obstacle {
     Starting,
     /// It has started, and its readiness probe fails.
     Unready,
-    /// Its Node is late with its Lease, so its status may be out of date. Kubernetes takes a minute to notice a dead machine.
+    /// Its Node has no current Lease, so its status may be out of date. Kubernetes takes a minute to notice a dead machine.
     SilentNode,
 }
 

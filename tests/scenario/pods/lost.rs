@@ -7,7 +7,7 @@ use crate::support::kube::{App, Kind, Kube};
 use crate::support::sweep::thin;
 use crate::support::world::*;
 
-const LEASE: &str = "its Node has stopped renewing its Lease";
+const LEASE: &str = "its kubelet has sent no recent heartbeat";
 
 async fn wait_until(world: &World, mut holds: impl FnMut(&mut Kube) -> bool) -> Option<u64> {
     for _ in 0..1000 {
@@ -43,6 +43,14 @@ async fn the_last_old_pod_stays_if_the_successor_dies_while_its_pods_look_ready(
         assert!(count(&world, &app.name).0 >= 1, "{app:?} after {delay} s\n{ran}");
         let _ = ran.expect(1).says(&["is back in service", LEASE]);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_successor_that_dies_before_its_first_heartbeat_is_noticed() {
+    let app = App { start: 1, ..web(2) };
+    let world = running(&spec(1, "wait_for_pods = '1m'"), std::slice::from_ref(&app)).await;
+    let ran = roll_and_lose_successor(&world, &app, 3).await.0.expect(1);
+    assert_eq!(count(&world, "web"), (1, 2), "{ran}");
 }
 
 #[tokio::test(start_paused = true)]

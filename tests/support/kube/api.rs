@@ -91,7 +91,7 @@ impl Kube {
             ["api", "v1", "nodes", name] => self.nodes.get(*name).map_or(Value::Null, |node| show_node(name, node)),
             ["api", "v1", "pods"] => pods(&|pod| pod.node.as_deref().unwrap_or_default() == last),
             ["api", "v1", "namespaces", namespace, "pods"] => pods(&|pod| *namespace == "shop" && pod.app == last),
-            [.., "kube-node-lease", "leases"] => list(self.nodes.iter().map(|(name, node)| self.show_lease(name, node))),
+            [.., "kube-node-lease", "leases"] => list(self.nodes.iter().filter_map(|(name, node)| self.show_lease(name, node))),
             [.., "configmaps", "kubewright-drains"] => json!({"data": self.receipts}),
             [.., "persistentvolumeclaims", name] => json!({"spec": {"volumeName": name}}),
             [.., "persistentvolumes", _] => json!({"spec": {"accessModes": ["ReadWriteOnce"]}}),
@@ -115,10 +115,13 @@ impl Kube {
         }
     }
 
-    fn show_lease(&self, name: &str, node: &Node) -> Value {
+    /// A kubelet creates its Lease ten seconds after its start, and its Node is Ready in half of that time.
+    fn show_lease(&self, name: &str, node: &Node) -> Option<Value> {
         let alive = node.lost.unwrap_or(self.now);
-        let renewed = alive - (alive - node.created) % 10;
-        json!({"metadata": {"name": name, "managedFields": [{"time": time(renewed)}]}, "spec": {"leaseDurationSeconds": 40}})
+        let renewed = alive - alive.checked_sub(node.created + 5)? % 10;
+        Some(
+            json!({"metadata": {"name": name, "managedFields": [{"time": time(renewed)}]}, "spec": {"leaseDurationSeconds": 40}}),
+        )
     }
 
     fn list_budgets(&self) -> Value {
