@@ -129,6 +129,14 @@ async fn a_stateful_set_keeps_a_pod_that_its_controller_would_not_replace() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_autoscaler_keeps_an_empty_successor_only_during_the_roll() {
+    let world = running(&scaled(2, 4), &[web(2)]).await;
+    let is_kept = |kube: &mut Kube| assert!(kube.nodes.values().any(|node| node.is_new && node.marks.contains(&Mark::Kept)));
+    let _ = enter_and_meddle(&world, ROLL, is_kept).await.expect(0);
+    world.assert_no_trace("after the roll");
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_autoscaler_keeps_a_drained_machine_and_its_successor_until_the_roll_has_finished() {
     let world = running(&scaled(1, 4), &[failing(web(2), Fault::Pull)]).await;
     let assert_kept = |kube: &mut Kube| {
