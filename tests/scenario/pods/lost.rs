@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use super::{ROLL, count, running, spec, web};
+use super::{ROLL, count, running, spec, update, web};
+use crate::support::beside::scaled;
 use crate::support::kube::{App, Kind, Kube};
 use crate::support::sweep::thin;
 use crate::support::world::*;
@@ -88,6 +89,28 @@ async fn a_pod_on_another_machine_that_has_just_died_is_no_survivor() {
         tokio::time::sleep(Duration::from_secs(16)).await;
         let ran = world.enter("delete instance nodes-us-east-1a-1 --yes").await;
         assert_eq!(count(&world, &app.name).0, 1, "{ran}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_kind_of_successor_is_noticed_and_the_command_continues_once_it_is_back() {
+    let one = spec(1, "wait_for_pods = '1m'");
+    for (text, edited) in
+        thin([(one.clone(), None), (scaled(1, 2), None), (one.clone(), Some(edit(&one, "\"nodes\"", "\"others\"")))])
+    {
+        let world = running(&text, &[web(2)]).await;
+        let command = edited.map_or_else(|| ROLL.to_owned(), |edited| update(&world, &edited));
+        let losing = async {
+            wait_until(&world, |kube| !kube.removed.is_empty()).await.unwrap();
+            tokio::time::sleep(Duration::from_secs(25)).await;
+            world.kube(|kube| kube.nodes.values_mut().find(|node| node.is_new).unwrap().lost = Some(kube.now));
+        };
+        let ran = tokio::join!(world.enter(&command), losing).0.says(&["is back in service"]);
+        assert_eq!(count(&world, "web"), (1, 2), "{ran}");
+        world.kube(|kube| kube.nodes.values_mut().for_each(|node| (node.lost, node.is_down) = (None, false)));
+        let _ = world.enter(&command).await.expect(0);
+        assert_eq!(count(&world, "web"), (1, 2), "{command}");
+        world.assert_no_trace(&command);
     }
 }
 
