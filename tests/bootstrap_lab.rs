@@ -263,6 +263,14 @@ async fn a_machine_survives_lost_connections_failures_repeats_and_a_second_run()
     assert_eq!(journal.lines().filter(|line| line.starts_with("images ")).count(), 1, "{journal}");
     let names: Vec<String> = told.steps().into_iter().map(|(name, _)| name).collect();
 
+    // While a machine boots, sshd accepts the key and PAM ends the login.
+    let earlier = Connection::open(probe.target.clone(), Limits::default()).await.unwrap();
+    probe.shell("echo 'System is booting up.' >/run/nologin").await.unwrap();
+    let error = probe.shell("true").await.unwrap_err();
+    assert!(matches!(error, SshError::LoginLost { .. }) && error.is_retryable(), "{error}");
+    let stdin = Stdin::Bytes(vec![]);
+    earlier.call(Call { command: "sudo -n rm /run/nologin", stdin, limit: Duration::from_secs(60), heard: None }).await.unwrap();
+
     // Without its journal everything is done again, and nothing is disturbed by it.
     let since = probe.shell(CONTAINERD_SINCE).await.unwrap();
     let before = probe

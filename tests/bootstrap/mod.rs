@@ -2,6 +2,7 @@
 
 mod bundle;
 mod goldens;
+mod login;
 mod nodes;
 mod pair;
 mod programs;

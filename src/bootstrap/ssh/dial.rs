@@ -62,14 +62,27 @@ pub(super) fn dial(target: &Target, limits: &Limits) -> Result<Link, SshError> {
     }
 }
 
-/// sshd takes one user on a connection, so each gets its own. Where none is let in, the error is that of the first.
+/// sshd takes one user on a connection, so each gets its own. If all are rejected, the error is that of the first.
 fn as_any_user(target: &Target, address: &str, limits: &Limits) -> Result<Link, SshError> {
-    let first = dial_at(target, &target.user, address, limits);
-    if !first.as_ref().is_err_and(SshError::is_here) {
-        return first;
+    // A connection that was lost by chance must not pass for a rejection, so it is made once more.
+    let as_user = |user: &str| match dial_at(target, user, address, limits) {
+        Err(failure) if failure.is_doubtful || (user != target.user && failure.error.is_retryable()) => {
+            dial_at(target, user, address, limits).map_err(|failure| failure.error)
+        }
+        other => other.map_err(|failure| failure.error),
+    };
+    let mut error = match as_user(&target.user) {
+        Err(error) if error.is_here() => error,
+        other => return other,
+    };
+    for user in target.fallback.users.iter().filter(|user| **user != target.user) {
+        match as_user(user) {
+            Ok(link) => return Ok(link),
+            Err(lost @ SshError::LoginLost { .. }) => error = lost,
+            Err(_) => {}
+        }
     }
-    let mut others = target.fallback.users.iter().filter(|user| **user != target.user);
-    others.find_map(|user| dial_at(target, user, address, limits).ok()).map_or(first, Ok)
+    Err(error)
 }
 
 /// Outside its own network a private address may belong to another machine: that says nothing of ours.
@@ -89,23 +102,14 @@ fn place(target: &Target, address: &str) -> String {
     }
 }
 
-fn dial_at(target: &Target, user: &str, address: &str, limits: &Limits) -> Result<Link, SshError> {
+fn dial_at(target: &Target, user: &str, address: &str, limits: &Limits) -> Result<Link, auth::Failure> {
     if let Known::Keys(lines) = &target.known
         && !lines.iter().any(|line| hostkey::is_public_key(line))
     {
-        return Err(SshError::NoHostKey { at: place(target, address) });
+        return Err(SshError::NoHostKey { at: place(target, address) }.into());
     }
-    let shaken = shake(target, address, limits, &target.known);
+    let (session, wire) = shake(target, address, limits)?;
     let at = place(target, address);
-    let (session, wire) = match shaken {
-        // The far end has no key of the pinned types: show which one it has instead, without logging in.
-        Err(Failure::NoCommonAlgorithm(detail)) => {
-            let (session, _) = shake(target, address, limits, &Known::FirstUse).map_err(|failure| failure.into_error(&at))?;
-            let offered = session.host_key().map(|(blob, _)| blob.to_vec()).unwrap_or_default();
-            return Err(hostkey::check(&at, &target.known, &offered).err().unwrap_or(SshError::Handshake { at, detail }));
-        }
-        other => other.map_err(|failure| failure.into_error(&at))?,
-    };
     let no_key = || SshError::Handshake { at: at.clone(), detail: "no host key was offered".into() };
     let host_key = hostkey::check(&at, &target.known, session.host_key().ok_or_else(no_key)?.0)?;
     session.set_timeout(milliseconds(limits.auth));
@@ -117,28 +121,8 @@ fn dial_at(target: &Target, user: &str, address: &str, limits: &Limits) -> Resul
     Ok(Link { session, wire, host_key, at })
 }
 
-enum Failure {
-    Ssh(SshError),
-    NoCommonAlgorithm(String),
-}
-
-impl Failure {
-    fn into_error(self, at: &str) -> SshError {
-        match self {
-            Self::Ssh(error) => error,
-            Self::NoCommonAlgorithm(detail) => SshError::Handshake { at: at.into(), detail },
-        }
-    }
-}
-
-impl From<SshError> for Failure {
-    fn from(error: SshError) -> Self {
-        Self::Ssh(error)
-    }
-}
-
 /// Socket and key exchange; nothing of ours has been sent but algorithm names.
-fn shake(target: &Target, address: &str, limits: &Limits, known: &Known) -> Result<(Session, Wire), Failure> {
+fn shake(target: &Target, address: &str, limits: &Limits) -> Result<(Session, Wire), SshError> {
     let bastion = target.through.as_ref().map(|bastion| dial(bastion, limits)).transpose()?;
     let at = &place(target, address);
     let wire = match bastion {
@@ -152,7 +136,7 @@ fn shake(target: &Target, address: &str, limits: &Limits, known: &Known) -> Resu
     session.set_tcp_stream(wire.try_clone().map_err(io_error)?);
     session.set_timeout(milliseconds(limits.handshake));
     let supported = session.supported_algs(MethodType::HostKey).unwrap_or_default();
-    session.method_pref(MethodType::HostKey, &hostkey::algorithms(known, &supported)).map_err(ssh_error)?;
+    session.method_pref(MethodType::HostKey, &hostkey::algorithms(&target.known, &supported)).map_err(ssh_error)?;
     for direction in [MethodType::CryptCs, MethodType::CryptSc] {
         let supported = session.supported_algs(direction).unwrap_or_default();
         let ciphers: Vec<&str> = CIPHERS.into_iter().filter(|name| supported.contains(name)).collect();
@@ -161,13 +145,10 @@ fn shake(target: &Target, address: &str, limits: &Limits, known: &Known) -> Resu
     session.handshake().map_err(|error| {
         let detail = error.message().to_string();
         match (session_code(&error), &wire) {
-            (code::KEX_FAILURE | code::KEY_EXCHANGE_FAILURE, _) => Failure::NoCommonAlgorithm(detail),
-            (_, Wire::Proxy(_, proxy)) => SshError::Unreachable { at: at.into(), detail: proxy.explain(&detail) }.into(),
-            (code::TIMEOUT, _) => SshError::TimedOut { at: at.into(), during: "SSH handshake", limit: limits.handshake }.into(),
-            (code::BANNER_RECV, _) => {
-                SshError::Handshake { at: at.into(), detail: format!("{detail} (not an SSH server?)") }.into()
-            }
-            _ => SshError::Handshake { at: at.into(), detail }.into(),
+            (_, Wire::Proxy(_, proxy)) => SshError::Unreachable { at: at.into(), detail: proxy.explain(&detail) },
+            (code::TIMEOUT, _) => SshError::TimedOut { at: at.into(), during: "SSH handshake", limit: limits.handshake },
+            (code::BANNER_RECV, _) => SshError::Handshake { at: at.into(), detail: format!("{detail} (not an SSH server?)") },
+            _ => SshError::Handshake { at: at.into(), detail },
         }
     })?;
     Ok((session, wire))

@@ -33,6 +33,11 @@ pub enum SshError {
             group, or ssh.user)"
     )]
     Denied { at: String, user: String, key: String },
+    #[error(
+        "{at} accepts the key of user `{user}`, but the connection was lost during the login: the machine is booting or \
+            shutting down, or the account is locked or has expired"
+    )]
+    LoginLost { at: String, user: String },
     #[error("no SSH agent: {detail}; start one and `ssh-add` the key, or name a key file in the spec (ssh.private_key)")]
     NoAgent { detail: String },
     #[error("the SSH proxy command cannot run: {detail}")]
@@ -64,6 +69,7 @@ impl SshError {
             | Self::Unreachable { .. }
             | Self::Nowhere { .. }
             | Self::Handshake { .. }
+            | Self::LoginLost { .. }
             | Self::Lost { .. } => true,
             Self::NotAllowed { retryable, .. } => *retryable,
             Self::HostKey { .. }
@@ -86,6 +92,7 @@ impl SshError {
         match self {
             Self::NoShell { .. }
             | Self::Denied { .. }
+            | Self::LoginLost { .. }
             | Self::NoAgent { .. }
             | Self::NoProxy { .. }
             | Self::AgentLacksKey { .. }
@@ -100,8 +107,6 @@ impl SshError {
 /// libssh2's numbers that are told apart (libssh2.h).
 pub(super) mod code {
     pub const BANNER_RECV: i32 = -2;
-    pub const KEX_FAILURE: i32 = -5;
-    pub const KEY_EXCHANGE_FAILURE: i32 = -8;
     pub const TIMEOUT: i32 = -9;
     pub const AUTHENTICATION_FAILED: i32 = -18;
     pub const PUBLICKEY_UNVERIFIED: i32 = -19;

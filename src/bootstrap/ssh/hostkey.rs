@@ -63,13 +63,16 @@ pub(super) fn line_of(blob: &[u8]) -> Option<String> {
     type_of(blob).map(|kind| format!("{kind} {}", STANDARD.encode(blob)))
 }
 
-/// Signature algorithms to offer: those that prove one of the pinned keys, so that a machine with several keys shows the right one.
+/// Signature algorithms to offer. Those of the pinned keys come first, so that a machine with several keys shows the right one.
+/// A machine without such a key shows another, which [`check`] then names.
 pub(super) fn algorithms(known: &Known, supported: &[&str]) -> String {
-    let wanted: Vec<&str> = match known {
-        Known::FirstUse | Known::Nothing(_) => TYPES.iter().map(|(name, _)| *name).collect(),
+    let pinned: Vec<&str> = match known {
+        Known::FirstUse | Known::Nothing(_) => vec![],
         Known::Keys(lines) => lines.iter().filter_map(|line| line.split_whitespace().next()).collect(),
     };
-    let names = TYPES.iter().filter(|(name, _)| wanted.contains(name)).flat_map(|(_, algorithms)| algorithms.iter().copied());
+    let mut types = TYPES;
+    types.sort_by_key(|(name, _)| !pinned.contains(name));
+    let names = types.iter().flat_map(|(_, algorithms)| algorithms.iter().copied());
     names.filter(|name| supported.is_empty() || supported.contains(name)).collect::<Vec<_>>().join(",")
 }
 
