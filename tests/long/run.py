@@ -7,6 +7,7 @@ usage: run.py TIER [--for MINUTES] [--labs 1] [-- FILTER...]
 import argparse
 import hashlib
 import os
+import signal
 import subprocess
 import sys
 import time
@@ -185,6 +186,8 @@ def main(words: list[str]) -> int:
     options = parser.parse_args(words[:end])
     tier, deadline = "-".join(options.tier), time.monotonic() + 60 * options.minutes
     if tier == "results":
+        # Python would print a traceback if a reader such as `head` closes the pipe.
+        signal.signal(signal.SIGPIPE, signal.SIG_DFL)
         show_results()
     elif tier == "page":
         PAGE.write_text(render_page())
