@@ -63,9 +63,9 @@ mod tests {
 
     #[test]
     fn finds_this_machine_s_processes() {
-        // the test's own process is not a client of itself
+        // The test's own process is no client. A child that another test has just forked may hold the socket until its exec.
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let stream = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-        assert_eq!(process(stream.local_addr().unwrap(), stream.peer_addr().unwrap()), None);
+        assert_ne!(process(stream.local_addr().unwrap(), stream.peer_addr().unwrap()), Some(std::process::id()));
     }
 }
