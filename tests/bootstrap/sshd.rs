@@ -64,6 +64,11 @@ impl Sshd {
             // A shell reads what its user has there, and prints what that says.
             dir.path().display(),
         );
+        // OpenSSH 9.8 and newer would refuse 127.0.0.1 after the logins that a test makes fail. Older ones lack the option.
+        let tried = Command::new(&sshd).args(["-t", "-f", "/dev/null", "-o", "PerSourcePenalties=no"]).output().unwrap();
+        if !String::from_utf8_lossy(&tried.stderr).contains("PerSourcePenalties") {
+            config.push_str("PerSourcePenalties no\n");
+        }
         for kind in kinds {
             let key = keygen(dir.path(), &format!("host_{kind}"), kind, "");
             config.push_str(&format!("HostKey {}\n", key.display()));
