@@ -68,8 +68,8 @@ upgrade_with_kubeadm() {
   on solo "kubeadm upgrade apply $new_version --yes"
   install_packages solo "$new_version" kubelet kubectl
   on solo "systemctl daemon-reload; systemctl restart kubelet"
-  retry 120 kubectl get --raw /readyz
+  # The API server can restart after the new kubelet has reported, so the Job comes first and gets further attempts.
+  retry 300 expect_job_to_run
   expect_new_version
-  expect_job_to_run
   expect_secret
 }
