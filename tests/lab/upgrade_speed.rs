@@ -48,10 +48,14 @@ fn create_with_cilium(lab: &Lab) -> Cluster<'_> {
 }
 
 /// Two pods that may run on a control-plane node too, so that the only worker can be drained. Returns the API's probe and the Service's.
+///
+/// They request CPU, because all nodes share the lab's cores: beside a busy API server, a BestEffort pod can wait a second for its turn.
 pub fn start_workload(cluster: &Cluster<'_>) -> [Probe; 2] {
     let tolerations = "tolerations: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]\n      containers:";
-    let text =
-        include_str!("../../lab/workloads/steady.yaml").replace("replicas: 4", "replicas: 2").replace("containers:", tolerations);
+    let text = include_str!("../../lab/workloads/steady.yaml")
+        .replace("replicas: 4", "replicas: 2")
+        .replace("containers:", tolerations)
+        .replace("readinessProbe:", "resources: {requests: {cpu: 100m}}\n        readinessProbe:");
     cluster.kubectl(&["apply", "-f", &cluster.write("steady.yaml", &Spec(text))]);
     cluster.kubectl(&["rollout", "status", "deployment/steady", "--timeout=120s"]);
     let worker = machines(cluster.lab).pop().expect("a worker");
