@@ -17,6 +17,8 @@ from route53_patch import plain
 from route53_vpcs import resolving
 
 ACCOUNT = "123456789012"
+# An instance with this tag gets no machine, and no rules in the firewall.
+NO_MACHINE = "lab-no-machine"
 
 
 def regions(backends, of=None):
@@ -84,6 +86,22 @@ def _bytes(user_data):
         return raw
 
 
+def list_without_machines(of):
+    """What such instances would read from the metadata service, and the state of each in its Auto Scaling group."""
+    listed = []
+    for _, _, backend in regions(ec2_backends, of):
+        with ipv6.launching:
+            reservations = list(backend.reservations.values())
+        groups = list(getattr(backend, "lab_groups", {}).values())
+        members = {member.id: (group.name, member.state) for group in groups for member in list(group.members.values())}
+        for found in (found for reservation in reservations for found in list(reservation.instances)):
+            if found.state == "running" and NO_MACHINE in backend.tags.get(found.id, {}):
+                group, state = members.get(found.id, ("", "Detached"))
+                place = {"zone": found.placement.zone, "address": found.private_ip}
+                listed.append({"id": found.id, "group": group, "state": state, **place})
+    return listed
+
+
 def world(of=None):
     instances, groups, zones = [], [], []
     for account, region, backend in regions(ec2_backends, of):
@@ -93,7 +111,7 @@ def world(of=None):
             instances += [
                 _instance(backend, account, region, found)
                 for found in list(reservation.instances)
-                if found.state != "terminated"
+                if found.state != "terminated" and NO_MACHINE not in backend.tags.get(found.id, {})
             ]
         for by_id in list(backend.groups.values()):
             for group in list(by_id.values()):

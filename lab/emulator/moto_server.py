@@ -46,6 +46,7 @@ from werkzeug.serving import run_simple
 
 OWN = {
     ("GET", "/lab/world"): lambda body: own_images.into(network_balancers.into(balancers.into(listings.world(**body)))),
+    ("GET", "/lab/without-machines"): lambda body: listings.list_without_machines(**body),
     ("GET", "/lab/account"): lambda body: listings.account(**body),
     ("POST", "/lab/seed"): lambda body: listings.seed(**body),
     ("POST", "/lab/further"): lambda body: listings.further(**body),

@@ -9,6 +9,7 @@ use jiff::SignedDuration;
 use serde_json::{Value, json};
 use url::Url;
 
+use crate::components::catalogue::KWOK;
 use crate::state::Lab;
 use crate::{
     account, bundle, calls, components, conformance, debian, down, exec, fault, iam, karpenter, kubernetes, limits, packages,
@@ -173,6 +174,8 @@ enum Command {
     },
     /// Build Karpenter's controller, once, and print where it is and where its CRDs are
     Karpenter,
+    /// Build kwok, once, and print where it is
+    Kwok,
     /// Serve what a default cluster downloads, make Debian 13, and print the keys of a spec that name these mirrors
     Mirror {
         #[arg(long, value_name = "VERSION")]
@@ -281,6 +284,7 @@ pub fn run() -> Result<ExitCode> {
         Command::Etcd { tag } => kubernetes::print_etcd(&lab, &servers, &tag)?,
         Command::Conformance { kubernetes, kubeadm } => conformance::print(&lab, &servers, &kubernetes, kubeadm)?,
         Command::Karpenter => karpenter::print(&lab, &servers)?,
+        Command::Kwok => println!("{}", components::shared(&lab, &servers, &KWOK)?.path("kwok")?.display()),
         Command::Mirror { kubernetes, without_ingress } => {
             bundle::mirror::publish(&lab, &servers, &kubernetes, !without_ingress)?
         }

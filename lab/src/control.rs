@@ -54,6 +54,7 @@ async fn route(hub: &Hub, request: Request<Incoming>) -> Result<Value> {
         (&Method::GET, ["account", of]) => emulator::account(Some(of)).await?,
         (&Method::POST, ["account", of]) => emulator::further(of).await?,
         (&Method::GET, ["world"]) => serde_json::to_value(&*hub.world())?,
+        (&Method::GET, ["without-machines"]) => emulator::list_without_machines().await?,
         (&Method::POST, ["look"]) => {
             hub.follow().await?;
             Value::Null

@@ -116,6 +116,11 @@ async fn world_of(which: &Value) -> Result<World> {
     serde_json::from_value(value).context("moto's world is not as expected")
 }
 
+/// The running instances that the world leaves out, because their tag asks for no machine.
+pub async fn list_without_machines() -> Result<Value> {
+    http::json(MOTO, Method::GET, "/lab/without-machines", &json!({"of": ACCOUNT})).await
+}
+
 /// Everything that there is, or what one account holds.
 pub async fn account(of: Option<&str>) -> Result<Value> {
     http::json(MOTO, Method::GET, "/lab/account", &of.map_or(Value::Null, |of| json!({"of": of}))).await

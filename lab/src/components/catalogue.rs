@@ -373,6 +373,16 @@ pub const KARPENTER: Module = Module {
     release: None,
 };
 
+/// It plays the kubelets of instances that have no machine.
+pub const KWOK: Module = Module {
+    name: "kwok",
+    version: "0.8.0",
+    files: files!("kwok": "go.mod" "go.sum"),
+    programs: &[("sigs.k8s.io/kwok/cmd/kwok", "kwok")],
+    stamp: "",
+    ..KARPENTER
+};
+
 /// The AWS Load Balancer Controller and external-dns, on Cilium's libraries.
 pub const INGRESS: Module = Module {
     name: "ingress",
@@ -397,7 +407,7 @@ mod tests {
     use super::*;
 
     fn modules() -> impl Iterator<Item = &'static Module> {
-        let single = [&CRICTL, &CONFORMANCE, &CONTAINERD, &CILIUM, &HELM, &KARPENTER];
+        let single = [&CRICTL, &CONFORMANCE, &CONTAINERD, &CILIUM, &HELM, &KARPENTER, &KWOK];
         KUBERNETES.iter().chain(ETCD).chain(COREDNS).chain(SHARED.iter().copied()).chain(single)
     }
 
