@@ -6,6 +6,7 @@ releases=$KUBEWRIGHT_LAB_DIR/cache/kubernetes
 
 kubewright() { lab vpn -- kubewright "$@"; }
 kubectl() { lab vpn -- "$directory/kubectl" --kubeconfig "$KUBECONFIG" "$@"; }
+ballast() { lab vpn -- python3 -B "$root/lab/population/ballast.py" "$1"; }
 
 find_address() {
   local index
@@ -104,6 +105,7 @@ start_workloads() {
   kubectl create secret generic kept --from-literal word=before
   kubectl rollout status deployment/steady daemonset/agent --timeout 300s
   kubectl --namespace kube-system rollout status deployment/coredns --timeout 300s
+  ballast add
   kubectl create token agent --duration 24h >token.txt
   kubectl get service steady --output 'jsonpath={.spec.clusterIP}' >service.txt
   list_containers >containers.txt

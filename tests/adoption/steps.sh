@@ -51,6 +51,8 @@ import_spec() {
 
 adopt_cluster() {
   local stored
+  # With expired certificates no API answers, and the ballast is counted after the first update.
+  [ "$cluster" = expired ] || ballast check
   stored=$(find . -path "./state/*" -ls)
   kubewright adopt -f cluster.toml
   expect "the state after the dry run" "$(find . -path "./state/*" -ls)" "$stored"
@@ -69,6 +71,7 @@ update_cluster() {
 
 expect_healthy() {
   kubewright validate --wait 5m
+  ballast check
   expect_secret
   kubectl logs daemonset/agent --tail 1
   kubectl run privileged --image lab.local/toolbox:1 --privileged --dry-run=server

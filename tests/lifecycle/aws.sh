@@ -5,6 +5,7 @@
 zone=${BASH_REMATCH[1]} confirmed=${BASH_REMATCH[2]}
 command -v kubectl >/dev/null || fail "this test needs kubectl on the PATH"
 command -v aws >/dev/null || fail "this test needs the AWS CLI on the PATH"
+command -v python3 >/dev/null || fail "this test needs Python 3.15 on the PATH"
 
 # The name is new in each run, so that the final delete cannot hit another cluster.
 name=life-$(od -An -N4 -tx1 /dev/urandom | tr -d ' ').$zone
@@ -21,6 +22,8 @@ prepare_platform() {
   echo "To run the test, which deletes the cluster at its end:  ./test lifecycle --aws $zone --yes"
   exit
 }
+
+ballast() { python3 -B "$root/lab/population/ballast.py" "$1"; }
 
 print_workload() {
   sed -e 's|image: .*|image: registry.k8s.io/e2e-test-images/agnhost:2.53|' -e 's|args: .*|args: [serve-hostname, --port=8080]|' \

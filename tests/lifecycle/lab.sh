@@ -8,6 +8,7 @@ bundle=$KUBEWRIGHT_LAB_DIR/bundle
 kubewright() { lab exec -- kubewright "$@"; }
 aws() { lab exec -- aws "$@"; }
 kubectl() { lab exec -- "$bundle/operator/kubectl" --kubeconfig "$KUBECONFIG" "$@"; }
+ballast() { lab exec -- python3 -B "$root/lab/population/ballast.py" "$1"; }
 read_repository() { lab status --output json | python3 -c 'import json, sys; print(json.load(sys.stdin)["packages"][sys.argv[1]])' "$1"; }
 
 rm -rf "$directory"

@@ -45,6 +45,7 @@ create_cluster() {
   install_pod_network
   print_workload steady | shrink_workload | kubectl apply --filename -
   print_workload ordinary | kubectl apply --filename -
+  ballast add
   kubectl create secret generic kept --from-literal word=before
   kubectl rollout status deployment/steady --timeout 300s
   start_probe control-plane
@@ -187,6 +188,7 @@ stop_and_start() {
 
 delete_cluster() {
   stop_probe
+  ballast check
   kubewright delete cluster "$name" --purge --yes
   expect_account_as_before
 }
