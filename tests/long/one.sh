@@ -44,7 +44,7 @@ build_need() {
     kubeadm-tests) lab conformance --kubernetes "$version" --kubeadm ;;
     rpm) lab packages --rpm ;;
     vm-arm64) lab vm --arm64 ;;
-    debian | karpenter | packages | runtimes | vm) lab "$1" ;;
+    debian | karpenter | kwok | packages | runtimes | vm) lab "$1" ;;
     *) refuse "the lab cannot build $1" "correct tests/long/table.txt" ;;
   esac
   mkdir -p "$built"
@@ -81,6 +81,7 @@ run_tests() {
       start_lab
       report "$test" tests/adoption/run "$names"
       ;;
+    large) report "$test" tests/large/run --nodes "${names%_nodes}" ;;
     conformance-all) KUBEWRIGHT_CONFORMANCE='\[Conformance\]' ./test conformance -- --exact "$names" ;;
     *) ./test "$suite" -- --exact "$names" ;;
   esac

@@ -1,0 +1,59 @@
+"""Watches how many Ready pods each workload has while machines are replaced."""
+
+import contextlib
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from threading import Event
+
+from cluster import expect
+from kube_api import Api, Refused
+from workloads import PATHS, Workload, list_workloads, read_ready, wait_for_workloads
+
+WATCH_SECONDS = 5
+
+
+def watch_ready(api: Api, path: str, is_over: Event) -> dict[str, int]:
+    """The fewest Ready pods that each workload has had. A watch continues where the last one stopped, if the API server can."""
+    fewest: dict[str, int] = {}
+    version = "0"
+    while not is_over.is_set():
+        try:
+            for event in api.watch(path, version, WATCH_SECONDS):
+                if event["type"] == "ERROR":
+                    raise Refused(f"a watch of {path}", event["object"]["code"], event["object"]["message"].encode())
+                # The objects that a new watch begins with are not in the order of their versions.
+                version = str(max(int(version), int(event["object"]["metadata"]["resourceVersion"])))
+                if event["type"] != "BOOKMARK":
+                    key, ready = read_ready(event["object"])
+                    fewest[key] = min(ready, fewest.get(key, ready))
+        except OSError as error:
+            print(f"The watch was interrupted, and may have missed changes: {error}")
+            version = "0" if isinstance(error, Refused) else version
+            time.sleep(1)
+    return fewest
+
+
+def describe_loss(workload: Workload, fewest: int) -> str:
+    return f"{workload.key} had {fewest} of {workload.replicas} pods, and needs {workload.fewest_ready}"
+
+
+@contextlib.contextmanager
+def expect_available(api: Api, nodes: int) -> Iterator[None]:
+    """Each workload keeps a Ready pod, or as many as its PodDisruptionBudget requires, and has all of them afterwards."""
+    workloads, is_over = list_workloads(nodes), Event()
+    wait_for_workloads(api, workloads)
+    with ThreadPoolExecutor() as pool:
+        watches = [pool.submit(watch_ready, api, path, is_over) for path in PATHS.values()]
+        try:
+            yield
+            wait_for_workloads(api, workloads)
+        finally:
+            is_over.set()
+    fewest = {key: ready for watch in watches for key, ready in watch.result().items()}
+    losses = [describe_loss(one, fewest[one.key]) for one in workloads if fewest[one.key] < one.fewest_ready]
+    expect("the workloads that lost their availability", losses, [])
+    moved = sum(fewest[one.key] < one.replicas for one in workloads)
+    print(f"{moved} of {len(workloads)} workloads lacked a pod for a moment, and none lacked too many.")
+    if not moved:
+        raise AssertionError("the watch has seen no pod leave, so it proves nothing")

@@ -1,0 +1,132 @@
+"""The steps that leave the cluster as it is: the commands that read it, and those that must refuse."""
+
+import contextlib
+import json
+from collections.abc import Callable, Iterator
+from compression import zstd
+from pathlib import Path
+
+from cluster import NAME, NEW_VERSION, REFUSED, Cluster, Output, expect, wait_until_none
+from figures import KUBECTL, record_figures
+from kube_api import Api, Object, locate
+from ordinary import build_object
+from workloads import build_budget
+
+type Check = Callable[[Output], None]
+
+
+def says(*phrases: str) -> Check:
+    return lambda output: output.expect_words(*phrases)
+
+
+def list_checks(cluster: Cluster) -> dict[str, Check]:
+    """Each command, with what its output must show."""
+    nodes = cluster.api.list_names("/api/v1/nodes")
+    expect("the Nodes", len(nodes), cluster.nodes + 2)
+    fifth, rest = cluster.sizes.values()
+
+    def check_validation(output: Output) -> None:
+        validation = json.loads(output.result)
+        expect("the problems", validation["problems"], [])
+        expect("what was not checked", [text for text in validation["warnings"] if "not checked" in text], [])
+        output.expect_words(*nodes)
+
+    def check_dump(_: Output) -> None:
+        archive = zstd.decompress(Path("dump.tar.zst").read_bytes())
+        Path("dump.tar.zst").unlink()
+        expect("the Nodes that the dump does not name", [node for node in nodes if node.encode() not in archive], [])
+
+    return {
+        "validate": says("works"),
+        "validate -o json": check_validation,
+        "status": says(f"{fifth} of {fifth}", f"{rest} of {rest}"),
+        "get instances": says(*nodes),
+        "get instance-groups": says("fifth", "rest"),
+        "get resources": says("vpc-"),
+        "update --detailed-exitcode": says(),
+        "update --yes": says(),
+        "reconcile -f current.toml --detailed-exitcode": says(),
+        "rolling-update --detailed-exitcode": says(),
+        "rolling-update --all": says(*nodes),
+        "rolling-update --patch": says(),
+        f"upgrade --to {NEW_VERSION}": says(NEW_VERSION),
+        "repair --detailed-exitcode": says(),
+        "repair --yes": says(),
+        "certs status": says("control-plane", "real"),
+        "certs renew": says(),
+        "certs rotate ca": says(),
+        "etcd status": says("control-plane"),
+        "etcd defrag": says(),
+        "etcd list": says(),
+        "dump --out dump.tar.zst": check_dump,
+        "stop": says(),
+        f"delete cluster {NAME}": says(),
+    }
+
+
+def read_cluster(cluster: Cluster) -> None:
+    """A command that fails does not keep the others from running."""
+    Path("current.toml").write_text(cluster.run("get", "spec").result)
+    failures = []
+    for command, check in list_checks(cluster).items():
+        try:
+            check(cluster.measure(command, *command.split()))
+        except AssertionError as failure:
+            failures.append(f"{command}: {str(failure)[:300]}")
+    if failures:
+        raise AssertionError("\n".join(["these commands have failed:", *failures]))
+
+
+def time_kubectl(cluster: Cluster) -> None:
+    """What `validate` is compared with. The time is taken on the control-plane node, so it lacks the login."""
+    script = f"sudo bash -c 'TIMEFORMAT=%R; time KUBECONFIG=/etc/kubernetes/admin.conf {KUBECTL} >/dev/null' 2>&1"
+    seconds = float(cluster.measure(KUBECTL, "ssh", cluster.find_node("control-plane"), "--", script).result.split()[-1])
+    on_node = json.loads(Path("figures.json").read_text())[KUBECTL]
+    record_figures(cluster.nodes, KUBECTL, {"seconds": seconds} | {key: on_node[key] for key in ("node_mib", "node_cpu")})
+
+
+@contextlib.contextmanager
+def add_briefly(api: Api, wanted: Object) -> Iterator[str]:
+    """Gives the object's path."""
+    path = f"{locate(wanted)}/{wanted['metadata']['name']}"
+    api.create(wanted)
+    try:
+        yield path
+    finally:
+        api.ask(path, "DELETE")
+        wait_until_none("objects that are being deleted", 120, lambda: [path] if api.find(path) else [], 1)
+
+
+def refuse_blocked_drain(cluster: Cluster) -> None:
+    """The PodDisruptionBudget is in the namespace of the largest Deployment."""
+    api = cluster.api
+    with add_briefly(api, build_budget("team-0", "search", 0)) as path:
+        wait_until_none("PodDisruptionBudgets without a status", 120, lambda: [] if api.ask(path)["status"]["expectedPods"] else [path])
+        cluster.run("rolling-update", "--all", status=REFUSED).expect_words("PodDisruptionBudget", "team-0/search")
+
+
+def build_local_volume(node: str) -> Object:
+    """Its name comes after those of all other PVs."""
+    on_node = {"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}
+    spec = {
+        "accessModes": ["ReadWriteOnce"],
+        "capacity": {"storage": "100Gi"},
+        "claimRef": {"namespace": "team-0", "name": "records"},
+        "local": {"path": "/mnt/records"},
+        "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [on_node]}]}},
+    }
+    return build_object("v1", "PersistentVolume", "records", spec=spec)
+
+
+def keep_local_volume(cluster: Cluster) -> None:
+    before = cluster.api.list_names("/api/v1/nodes")
+    for group, command in [
+        ("real", "update --set instance_group.real.count=0"),
+        ("real", "delete instance {node}"),
+        ("fifth", "rolling-update --all --instance-group fifth"),
+    ]:
+        node = cluster.list_nodes(group)[-1]
+        with add_briefly(cluster.api, build_local_volume(node)):
+            cluster.run(*command.format(node=node).split(), "--yes", status=REFUSED).expect_words("records")
+    expect("the Nodes", cluster.api.list_names("/api/v1/nodes"), before)
+    cluster.run("update", "--detailed-exitcode")
