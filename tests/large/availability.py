@@ -6,9 +6,10 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from threading import Event
 
-from cluster import expect
 from kube_api import Api, Refused
 from workloads import PATHS, Workload, list_workloads, read_ready, wait_for_workloads
+
+from cluster import expect
 
 WATCH_SECONDS = 5
 

@@ -6,8 +6,9 @@ import sys
 from pathlib import Path
 from string import Template
 
-from cluster import HERE, LAB, NAME, OLD_VERSION, SIMULATED, ZONE, Cluster, expect, is_ready
 from workloads import create_workloads, list_workloads
+
+from cluster import HERE, LAB, NAME, OLD_VERSION, SIMULATED, ZONE, Cluster, expect, is_ready
 
 # A /24 for each of 2,048 Nodes.
 PODS = "10.240.0.0/13"

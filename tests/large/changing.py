@@ -5,10 +5,11 @@ from collections import Counter
 from pathlib import Path
 
 from availability import expect_available
-from cluster import LAB, NEW_VERSION, Cluster, expect
 from figures import DRAIN
 from ordinary import build_object
 from workloads import list_workloads, wait_for_workloads
+
+from cluster import LAB, NEW_VERSION, Cluster, expect
 
 
 def expect_replaced(cluster: Cluster, group: str, before: list[str], replaced: list[str]) -> None:

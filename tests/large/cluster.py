@@ -92,7 +92,9 @@ class Cluster:
         print(f"$ kubewright {' '.join(words)}")
         command = [sys.executable, "-S", str(HERE / "usage.py"), "usage.json", self.program, *words]
         with Path("progress.log").open("w") as progress:
-            done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=progress, text=True, check=False)
+            done = subprocess.run(
+                command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=progress, text=True, check=False
+            )
         output = Output(done.stdout, Path("progress.log").read_text())
         print(output.progress, output.result, sep="")
         expect(f"the exit code of `{' '.join(words)}`", done.returncode, status)

@@ -10,13 +10,15 @@ import subprocess
 import time
 import uuid
 from pathlib import Path
+from typing import Any
 from urllib.request import urlopen
 
 import boto3
 from botocore.exceptions import ClientError
-from cluster import HERE, SIMULATED, is_ready
 from kube_api import Api, Object, run_each
 from ordinary import build_object
+
+from cluster import HERE, SIMULATED, is_ready
 
 CONTROL = "http://127.0.0.1:4567"
 # kubewright's service on the control-plane node sets this label.
@@ -24,7 +26,7 @@ ADMITTED = "node-restriction.kubernetes.io/kubewright-address"
 IMAGES = 30
 
 
-def ask_lab(path: str) -> Object:
+def ask_lab(path: str) -> Any:
     with urlopen(CONTROL + path, timeout=300) as answer:
         return json.load(answer)
 

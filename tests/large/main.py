@@ -13,9 +13,10 @@ from collections.abc import Callable
 import building
 import changing
 import reading
-from cluster import NEW_VERSION, OLD_VERSION, Cluster, locate_directory
 from figures import print_figures
 from workloads import NODES_OF_A_TEAM
+
+from cluster import NEW_VERSION, OLD_VERSION, Cluster, locate_directory
 
 STEPS: dict[str, Callable[[Cluster], None]] = {
     step.__name__: step

@@ -6,11 +6,12 @@ from collections.abc import Callable, Iterator
 from compression import zstd
 from pathlib import Path
 
-from cluster import NAME, NEW_VERSION, REFUSED, Cluster, Output, expect, wait_until_none
 from figures import KUBECTL, record_figures
 from kube_api import Api, Object, locate
 from ordinary import build_object
 from workloads import build_budget
+
+from cluster import NAME, NEW_VERSION, REFUSED, Cluster, Output, expect, wait_until_none
 
 type Check = Callable[[Output], None]
 
@@ -101,7 +102,7 @@ def refuse_blocked_drain(cluster: Cluster) -> None:
     """The PodDisruptionBudget is in the namespace of the largest Deployment."""
     api = cluster.api
     with add_briefly(api, build_budget("team-0", "search", 0)) as path:
-        wait_until_none("PodDisruptionBudgets without a status", 120, lambda: [] if api.ask(path)["status"]["expectedPods"] else [path])
+        wait_until_none("objects without a status", 120, lambda: [] if api.ask(path)["status"]["expectedPods"] else [path])
         cluster.run("rolling-update", "--all", status=REFUSED).expect_words("PodDisruptionBudget", "team-0/search")
 
 

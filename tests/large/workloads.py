@@ -3,9 +3,10 @@
 import math
 from dataclasses import dataclass
 
-from cluster import SIMULATED, ZONE, wait_until_none
 from kube_api import Api, Object, run_each
 from ordinary import build_object, build_pod_template, build_pvc_spec, create_namespace, create_storage_class, create_volume
+
+from cluster import SIMULATED, ZONE, wait_until_none
 
 # A team has a namespace with these workloads. So a Node has pods of the same kinds in a cluster of any size.
 NODES_OF_A_TEAM = 5
