@@ -26,6 +26,7 @@ import ipv6
 import launch_templates
 import limits
 import listings
+import lookups
 import metadata
 import network_balancers
 import outbound_tokens
@@ -114,6 +115,7 @@ if __name__ == "__main__":
         patch.install()
     for patch in (roles, metadata, volumes, balancers, network_balancers, launch_templates, fleets, outbound_tokens, pod_roles):
         patch.install()
+    lookups.install()
     stacks.install()
     ipv6.install()
     own_images.install(listings.ACCOUNT)

@@ -56,6 +56,7 @@ const FILES: &[(&str, &str)] = &[
     ("instances.py", include_str!("../emulator/instances.py")),
     ("limits.py", include_str!("../emulator/limits.py")),
     ("listings.py", include_str!("../emulator/listings.py")),
+    ("lookups.py", include_str!("../emulator/lookups.py")),
     ("security_groups.py", include_str!("../emulator/security_groups.py")),
     ("signatures.py", include_str!("../emulator/signatures.py")),
     ("route53_patch.py", include_str!("../emulator/route53_patch.py")),
