@@ -29,7 +29,7 @@ def list_checks(cluster: Cluster) -> dict[str, Check]:
     def check_validation(output: Output) -> None:
         validation = json.loads(output.result)
         expect("the problems", validation["problems"], [])
-        expect("what was not checked", [text for text in validation["warnings"] if "not checked" in text], [])
+        expect("what was not checked", [text for text in validation["warnings"] if "could not be checked" in text], [])
         output.expect_words(*nodes)
 
     def check_dump(_: Output) -> None:
