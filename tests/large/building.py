@@ -1,5 +1,7 @@
 """The steps that build the cluster, and the one that deletes it."""
 
+import contextlib
+import fcntl
 import json
 import subprocess
 import sys
@@ -28,12 +30,22 @@ def create_cluster(cluster: Cluster) -> None:
     cluster.run("create", "cluster", "-f", "cluster.toml", "--yes")
     cluster.run("export", "kubeconfig", "--kubeconfig", "kubeconfig")
     flannel = (LAB / "bundle/manifests/flannel.yml").read_text().replace("10.244.0.0/16", PODS)
-    print(subprocess.check_output(["kubectl", "apply", "--filename", "-"], input=flannel, text=True))
+    print(subprocess.check_output(["kubectl", "apply", "--filename", "-"], input=flannel, stderr=subprocess.STDOUT, text=True))
     cluster.expect_healthy()
-    with Path("kubelets.log").open("w") as log:
-        # It outlives this run, so that a cluster that is kept keeps its Nodes.
+
+
+def keep_kubelets_running() -> None:
+    """They outlive this run, so that a cluster that is kept keeps its Nodes. They hold the lock of their log."""
+    with Path("kubelets.log").open("a") as log:
+        try:
+            fcntl.flock(log, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return
         command = [sys.executable, str(HERE / "kubelets.py")]
-        subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+        kubelets = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        kubelets.wait(10)
+        raise AssertionError("the stand-ins of the kubelets have exited; see kubelets.log and kwok.log")
 
 
 def add_workers(cluster: Cluster) -> None:

@@ -84,6 +84,8 @@ def run_steps(nodes: int, steps: list[str]) -> int:
         print(f"{nodes} Nodes  {name:24}", end="")
         with path.open("w", buffering=1) as log, contextlib.redirect_stdout(log):
             try:
+                if name != "create_cluster":
+                    building.keep_kubelets_running()
                 STEPS[name](cluster)
                 has_passed = True
             except AssertionError, OSError, subprocess.SubprocessError:

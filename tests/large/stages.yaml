@@ -4,6 +4,7 @@ kind: KwokConfiguration
 options:
   nodeLeaseDurationSeconds: 40
   nodeLeaseParallelism: 16
+  nodePlayStageParallelism: 4
   podPlayStageParallelism: 8
   podsOnNodeSyncParallelism: 4
 ---
