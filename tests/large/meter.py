@@ -5,6 +5,7 @@ import os
 import select
 import subprocess
 import sys
+from collections import Counter
 from pathlib import Path
 from typing import NamedTuple
 
@@ -34,16 +35,24 @@ def list_processes() -> dict[int, Process]:
     return found
 
 
-def list_sessions() -> list[Process]:
-    """sshd and all that it has started, without the session of this program."""
+def list_sessions() -> dict[int, list[Process]]:
+    """The processes of each SSH connection, except for that of this program."""
     processes, line = list_processes(), [os.getpid()]
     while processes[line[-1]].parent != 1:
         line.append(processes[line[-1]].parent)
     *_, own, listener = line
-    found = [listener]
-    for parent in found:
-        found.extend(pid for pid, process in processes.items() if process.parent == parent and pid != own)
-    return [processes[pid] for pid in found]
+
+    def list_children(parent: int) -> list[int]:
+        return [pid for pid, process in processes.items() if process.parent == parent]
+
+    def list_tree(root: int) -> list[Process]:
+        return [processes[root], *(process for child in list_children(root) for process in list_tree(child))]
+
+    return {pid: list_tree(pid) for pid in list_children(listener) if pid != own}
+
+
+def count_ticks(sessions: dict[int, list[Process]]) -> Counter[int]:
+    return Counter({pid: sum(process.ticks for process in session) for pid, session in sessions.items()})
 
 
 def count_bytes() -> int:
@@ -58,13 +67,17 @@ def main() -> None:
     for rule in RULES:
         if subprocess.call(["iptables", "-w", "-t", "mangle", "-C", *rule], stderr=subprocess.DEVNULL):
             subprocess.check_call(["iptables", "-w", "-t", "mangle", "-I", *rule])
-    sent, ticks, pages = count_bytes(), sum(process.ticks for process in list_sessions()), 0
+    sent, before, pages = count_bytes(), count_ticks(list_sessions()), 0
+    ticks = before.copy()
     print("ready", flush=True)
     while not select.select([sys.stdin], [], [], PAUSE)[0]:
-        pages = max(pages, sum(process.pages for process in list_sessions() if not process.name.startswith("sshd")))
+        sessions = list_sessions()
+        # sshd does not inherit the CPU time of a connection that is closed, so the highest count of each is kept.
+        ticks |= count_ticks(sessions)
+        pages = max(pages, sum(one.pages for session in sessions.values() for one in session if not one.name.startswith("sshd")))
     figures = {
         "node_mib": pages * os.sysconf("SC_PAGE_SIZE") / 2**20,
-        "node_cpu": (sum(process.ticks for process in list_sessions()) - ticks) / os.sysconf("SC_CLK_TCK"),
+        "node_cpu": (ticks - before).total() / os.sysconf("SC_CLK_TCK"),
         "ssh_kib": (count_bytes() - sent) / 1024,
     }
     print(json.dumps(figures))

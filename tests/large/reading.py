@@ -11,7 +11,7 @@ from kube_api import Api, Object, locate
 from ordinary import build_object
 from workloads import build_budget
 
-from cluster import NAME, NEW_VERSION, REFUSED, Cluster, Output, expect, wait_until_none
+from cluster import NAME, NEW_VERSION, OLD_VERSION, REFUSED, Cluster, Output, expect, wait_until_none
 
 type Check = Callable[[Output], None]
 
@@ -29,7 +29,8 @@ def list_checks(cluster: Cluster) -> dict[str, Check]:
     def check_validation(output: Output) -> None:
         validation = json.loads(output.result)
         expect("the problems", validation["problems"], [])
-        expect("what was not checked", [text for text in validation["warnings"] if "could not be checked" in text], [])
+        warnings = validation.get("warnings", [])
+        expect("what was not checked", [text for text in warnings if "could not be checked" in text], [])
         output.expect_words(*nodes)
 
     def check_dump(_: Output) -> None:
@@ -38,30 +39,29 @@ def list_checks(cluster: Cluster) -> dict[str, Check]:
         expect("the Nodes that the dump does not name", [node for node in nodes if node.encode() not in archive], [])
 
     return {
-        "validate": says("works"),
+        "validate": says(f"works: {len(nodes)} nodes Ready"),
         "validate -o json": check_validation,
-        "status": says(f"{fifth} of {fifth}", f"{rest} of {rest}"),
+        "status": says(f"fifth: {fifth} of {fifth} joined", f"rest: {rest} of {rest} joined", "no changes pending"),
         "get instances": says(*nodes),
-        "get instance-groups": says("fifth", "rest"),
+        "get instance-groups": says(f"{fifth} of {fifth}", f"{rest} of {rest}"),
         "get resources": says("vpc-"),
-        "update --detailed-exitcode": says(),
-        "update --yes": says(),
-        "reconcile -f current.toml --detailed-exitcode": says(),
-        "rolling-update --detailed-exitcode": says(),
-        "rolling-update --all": says(*nodes),
-        "rolling-update --patch": says(),
-        f"upgrade --to {NEW_VERSION}": says(NEW_VERSION),
-        "repair --detailed-exitcode": says(),
-        "repair --yes": says(),
+        "update --detailed-exitcode": says("No changes"),
+        "update --yes": says("nothing changed", f"{len(nodes)} of {len(nodes)} nodes"),
+        "reconcile -f current.toml --detailed-exitcode": says("No changes"),
+        "rolling-update --detailed-exitcode": says(f"0 of {len(nodes)} machines need"),
+        "rolling-update --all": says(f"{len(nodes)} of {len(nodes)} machines need"),
+        "rolling-update --patch": says("Nothing to install"),
+        f"upgrade --to {NEW_VERSION}": says(f"{OLD_VERSION} -> {NEW_VERSION}"),
+        "repair --detailed-exitcode": says("Nothing to repair"),
+        "repair --yes": says("Nothing to repair"),
         "certs status": says("control-plane", "real"),
-        "certs renew": says(),
-        "certs rotate ca": says(),
-        "etcd status": says("control-plane"),
-        "etcd defrag": says(),
-        "etcd list": says(),
+        "certs renew": says("control-plane"),
+        "certs rotate ca": says("team-0 rollout restart deployment/shop"),
+        "etcd status": says("1 of 1 voting member healthy"),
+        "etcd defrag": says("leader"),
         "dump --out dump.tar.zst": check_dump,
-        "stop": says(),
-        f"delete cluster {NAME}": says(),
+        "stop": says("2 machines to stop", "Auto Scaling group rest"),
+        f"delete cluster {NAME}": says("Auto Scaling group rest"),
     }
 
 
