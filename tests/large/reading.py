@@ -8,7 +8,7 @@ from pathlib import Path
 
 from figures import KUBECTL, record_figures
 from kube_api import Api, Object, locate
-from ordinary import build_object
+from ordinary import build_object, build_pvc_spec
 from workloads import build_budget
 
 from cluster import NAME, NEW_VERSION, OLD_VERSION, REFUSED, Cluster, Output, expect, wait_until_none
@@ -98,12 +98,20 @@ def add_briefly(api: Api, wanted: Object) -> Iterator[str]:
         wait_until_none("objects that are being deleted", 120, lambda: [path] if api.find(path) else [], 1)
 
 
+def wait_for_status(api: Api, path: str, field: str, value: object) -> None:
+    what = f"objects whose {field} is not {value}"
+    wait_until_none(what, 180, lambda: [] if api.ask(path)["status"].get(field) == value else [path], 1)
+
+
 def refuse_blocked_drain(cluster: Cluster) -> None:
-    """The PodDisruptionBudget is in the namespace of the largest Deployment."""
-    api = cluster.api
-    with add_briefly(api, build_budget("team-0", "search", 0)) as path:
-        wait_until_none("objects without a status", 120, lambda: [] if api.ask(path)["status"]["expectedPods"] else [path])
-        cluster.run("rolling-update", "--all", status=REFUSED).expect_words("PodDisruptionBudget", "team-0/search")
+    """The pod runs on the real worker, in the namespace of the largest Deployment."""
+    api, container = cluster.api, {"name": "main", "image": "lab.local/toolbox:1", "args": ["sleep"]}
+    spec = {"containers": [container], "nodeName": cluster.find_node("real"), "terminationGracePeriodSeconds": 1}
+    pod = build_object("v1", "Pod", "pinned", "team-0", spec=spec)
+    pod["metadata"]["labels"] = {"app": "pinned"}
+    with add_briefly(api, pod), add_briefly(api, build_budget("team-0", "pinned", minAvailable=1)) as budget:
+        wait_for_status(api, budget, "currentHealthy", 1)
+        cluster.run("rolling-update", "--all", "--instance-group", "real", status=REFUSED).expect_words("team-0/pinned")
 
 
 def build_local_volume(node: str) -> Object:
@@ -111,8 +119,7 @@ def build_local_volume(node: str) -> Object:
     on_node = {"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}
     spec = {
         "accessModes": ["ReadWriteOnce"],
-        "capacity": {"storage": "100Gi"},
-        "claimRef": {"namespace": "team-0", "name": "records"},
+        "capacity": {"storage": "20Gi"},
         "local": {"path": "/mnt/records"},
         "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [on_node]}]}},
     }
@@ -120,14 +127,18 @@ def build_local_volume(node: str) -> Object:
 
 
 def keep_local_volume(cluster: Cluster) -> None:
-    before = cluster.api.list_names("/api/v1/nodes")
+    api = cluster.api
+    before = api.list_names("/api/v1/nodes")
+    spec = build_pvc_spec() | {"storageClassName": "", "volumeName": "records"}
+    pvc = build_object("v1", "PersistentVolumeClaim", "records", "team-0", spec=spec)
     for group, command in [
         ("real", "update --set instance_group.real.count=0"),
         ("real", "delete instance {node}"),
         ("fifth", "rolling-update --all --instance-group fifth"),
     ]:
         node = cluster.list_nodes(group)[-1]
-        with add_briefly(cluster.api, build_local_volume(node)):
-            cluster.run(*command.format(node=node).split(), "--yes", status=REFUSED).expect_words("records")
-    expect("the Nodes", cluster.api.list_names("/api/v1/nodes"), before)
+        with add_briefly(api, build_local_volume(node)) as volume, add_briefly(api, pvc):
+            wait_for_status(api, volume, "phase", "Bound")
+            cluster.run(*command.format(node=node).split(), "--yes", status=REFUSED).expect_words("team-0/records")
+    expect("the Nodes", api.list_names("/api/v1/nodes"), before)
     cluster.run("update", "--detailed-exitcode")

@@ -46,8 +46,8 @@ def list_workloads(nodes: int) -> list[Workload]:
     return workloads
 
 
-def build_budget(namespace: str, app: str, max_unavailable: int) -> Object:
-    spec = {"selector": {"matchLabels": {"app": app}}, "maxUnavailable": max_unavailable}
+def build_budget(namespace: str, app: str, **limit: int) -> Object:
+    spec = {"selector": {"matchLabels": {"app": app}}, **limit}
     return build_object("policy/v1", "PodDisruptionBudget", app, namespace, spec=spec)
 
 
@@ -71,7 +71,8 @@ def create_workloads(api: Api, workloads: list[Workload]) -> None:
     run_each(api.create, map(build_workload, workloads))
     wait_for_workloads(api, workloads)
     # They come last, because each change of a pod makes the controller count all pods of its PodDisruptionBudget.
-    run_each(api.create, [build_budget(one.namespace, one.name, one.max_unavailable) for one in workloads if one.max_unavailable])
+    budgets = [build_budget(one.namespace, one.name, maxUnavailable=limit) for one in workloads if (limit := one.max_unavailable)]
+    run_each(api.create, budgets)
 
 
 def read_ready(item: Object) -> tuple[str, int]:
