@@ -9,6 +9,7 @@ import sys
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from figures import RESULTS, record_figures
@@ -111,5 +112,13 @@ class Cluster:
         record_figures(self.nodes, figure, json.loads(Path("usage.json").read_text()) | on_node)
         return output
 
+    def list_late_nodes(self) -> list[str]:
+        recently = datetime.now(UTC) - timedelta(seconds=15)
+        leases = self.api.list_objects("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases")
+        renewed = {lease["metadata"]["name"] for lease in leases if datetime.fromisoformat(lease["spec"]["renewTime"]) > recently}
+        return [node for node in self.api.list_names("/api/v1/nodes") if node not in renewed]
+
     def expect_healthy(self) -> None:
+        # `validate` tries to log in to each Node whose Lease is late, and waits for those without a machine.
+        wait_until_none("Nodes whose Lease is late", 300, self.list_late_nodes)
         self.run("validate", "--wait", "10m")
