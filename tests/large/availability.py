@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from threading import Event
 
-from kube_api import Api, Refused
+from kube_api import Api, Object, Refused
 from workloads import PATHS, Workload, list_workloads, read_ready, wait_for_workloads
 
 from cluster import expect
@@ -17,20 +17,28 @@ WATCH_SECONDS = 5
 def watch_ready(api: Api, path: str, is_over: Event) -> dict[str, int]:
     """The fewest Ready pods that each workload has had. A watch continues where the last one stopped, if the API server can."""
     fewest: dict[str, int] = {}
-    version = "0"
+    version = ""
+
+    def note_ready(item: Object) -> None:
+        key, ready = read_ready(item)
+        fewest[key] = min(ready, fewest.get(key, ready))
+
     while not is_over.is_set():
         try:
+            if not version:
+                listing = api.ask(path)
+                version = listing["metadata"]["resourceVersion"]
+                for item in listing["items"]:
+                    note_ready(item)
             for event in api.watch(path, version, WATCH_SECONDS):
                 if event["type"] == "ERROR":
                     raise Refused(f"a watch of {path}", event["object"]["code"], event["object"]["message"].encode())
-                # The objects that a new watch begins with are not in the order of their versions.
-                version = str(max(int(version), int(event["object"]["metadata"]["resourceVersion"])))
+                version = event["object"]["metadata"]["resourceVersion"]
                 if event["type"] != "BOOKMARK":
-                    key, ready = read_ready(event["object"])
-                    fewest[key] = min(ready, fewest.get(key, ready))
+                    note_ready(event["object"])
         except OSError as error:
             print(f"The watch was interrupted, and may have missed changes: {error}")
-            version = "0" if isinstance(error, Refused) else version
+            version = "" if isinstance(error, Refused) else version
             time.sleep(1)
     return fewest
 
