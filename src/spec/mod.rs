@@ -20,6 +20,7 @@ mod group_edits;
 mod place;
 mod problem;
 mod public_key;
+mod rationed;
 mod read;
 mod render;
 mod rules;
@@ -82,6 +83,7 @@ pub fn load(path: &Path, bytes: &[u8], base: &Path, files: &dyn SpecFiles) -> Re
     let text = source::text(&label, bytes)?;
     let mut findings = problem::Findings::new(&text);
     let cluster = source::parse(&text, &mut findings, |tree, whole, findings| {
+        let files = &rationed::RationedFiles::new(files);
         let around = build::Surroundings { base, files };
         let hosts = terraform::read(tree, &around, findings)?;
         let with_hosts = (!hosts.is_empty()).then(|| {

@@ -231,6 +231,11 @@ impl<'t> Findings<'t> {
         self.lines.line_of(byte)
     }
 
+    /// Whether there are already more problems than a screen shows.
+    pub fn is_crowded(&self) -> bool {
+        self.list.len() >= super::render::SHOWN
+    }
+
     pub fn has_errors(&self) -> bool {
         self.list.iter().any(|problem| problem.severity == Severity::Error)
     }

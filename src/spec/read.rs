@@ -254,7 +254,12 @@ impl<'t, 'i> Fields<'t, 'i> {
     /// `key` is empty for the file itself.
     pub fn check(key: &str, table: &'t DeTable<'i>, span: Span, keys: &'static [Key], findings: &mut Findings) -> Self {
         for name in table.keys().filter(|name| keys.iter().all(|known| known.name != name.get_ref().as_ref())) {
-            findings.error(&name.span(), unknown_key(name.get_ref(), keys, table));
+            // The search for what was meant compares with every key, and nobody reads so many errors.
+            let fault = match findings.is_crowded() {
+                true => Fault::new(Code::UnknownKey, format!("unknown key {}", quoted(name.get_ref()))),
+                false => unknown_key(name.get_ref(), keys, table),
+            };
+            findings.error(&name.span(), fault);
         }
         let ground = findings.ground;
         for name in

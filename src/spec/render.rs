@@ -10,7 +10,7 @@ use super::problem::{Problem, Problems, Severity};
 use crate::clean::{is_unfit, marked};
 
 /// More than this nobody reads; the rest is counted.
-const SHOWN: usize = 100;
+pub(super) const SHOWN: usize = 100;
 /// A longer line is not shown: it is not text that a person wrote.
 const LONGEST_LINE: usize = 8192;
 

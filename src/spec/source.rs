@@ -82,7 +82,16 @@ pub(crate) fn parse<T>(text: &str, findings: &mut Findings, next: impl FnOnce(&D
         let at = problem.place.as_ref().map_or(0, |place| place.line);
         at < reliable && !broken.contains(&at) && problem.code != Code::MissingKey
     });
-    let explained: Vec<(Span, Fault, bool)> = errors.iter().map(|error| explain(text, error)).collect();
+    // An explanation reads the whole statement, so only the errors that a screen shows get one.
+    let (shown, rest) = errors.split_at(errors.len().min(super::render::SHOWN));
+    let mut explained: Vec<(Span, Fault, bool)> = shown.iter().map(|error| explain(text, error)).collect();
+    for error in rest {
+        explained.push((
+            error.span().unwrap_or_default(),
+            Fault::new(Code::Syntax, format!("not TOML: {}", error.message())),
+            false,
+        ));
+    }
     // Where quotes are missing, whatever else the parser says of the line follows from that.
     let unquoted: BTreeSet<usize> =
         explained.iter().filter(|(.., quotes)| *quotes).map(|(span, ..)| findings.line_of(span.start)).collect();

@@ -15,6 +15,7 @@ mod mistakes;
 mod proposals;
 mod public_keys;
 mod screen;
+mod size;
 mod typed;
 mod types;
 mod urls;

@@ -17,8 +17,12 @@ const LONGEST_TOGETHER: usize = 4 * LONGEST;
 /// In the order of the spec. All files are read, so that all problems are reported.
 pub(super) fn all(spec: &SpecFile, around: &Surroundings, findings: &mut Findings) -> Option<Vec<Hook>> {
     let files = spec.files.iter().flat_map(|list| &list.value.items);
-    let mut all: Vec<_> = files.map(|at| (&at.span, file(&at.value, around, findings))).collect();
     let scripts = spec.scripts.iter().flat_map(|list| &list.value.items);
+    // The rules have reported it.
+    if files.clone().count() + scripts.clone().count() > crate::spec::rules::hooks::MOST {
+        return None;
+    }
+    let mut all: Vec<_> = files.map(|at| (&at.span, file(&at.value, around, findings))).collect();
     all.extend(scripts.map(|at| (&at.span, script(&at.value, around, findings))));
     all.sort_by_key(|(span, _)| span.start);
     let mut size = 0;

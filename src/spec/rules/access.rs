@@ -111,9 +111,10 @@ fn check_public_groups(spec: &SpecFile, findings: &mut Findings) {
 
 /// AWS refuses the same rule twice.
 fn repeated<T>(list: &At<List<T>>, text: impl Fn(&T) -> String, findings: &mut Findings) {
-    for (index, item) in list.value.items.iter().enumerate() {
+    let mut seen = std::collections::BTreeSet::new();
+    for item in &list.value.items {
         let words = text(&item.value);
-        if list.value.items.iter().take(index).any(|earlier| text(&earlier.value) == words) {
+        if !seen.insert(words.clone()) {
             findings.error(&item.span, Fault::new(Code::Repeated, format!("{words} is listed twice")));
         }
     }

@@ -11,7 +11,7 @@ use crate::spec::read::List;
 use crate::spec::values::names::GroupName;
 
 /// Files and scripts together.
-const MOST: usize = 200;
+pub(in crate::spec) const MOST: usize = 200;
 /// They come at the spec's version of Kubernetes.
 const OWN_PACKAGES: [&str; 5] = ["kubelet", "kubeadm", "kubectl", "cri-tools", "kubernetes-cni"];
 /// The shell that starts a script needs these as they are.

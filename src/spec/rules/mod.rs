@@ -13,7 +13,7 @@ mod existing;
 mod features;
 mod gpu;
 mod groups;
-mod hooks;
+pub(super) mod hooks;
 mod hosts;
 mod ipv6;
 mod kube_proxy;

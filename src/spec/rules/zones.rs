@@ -65,8 +65,9 @@ fn list(zones: &At<List<Zone>>, findings: &mut Findings) {
     if zones.value.written == 0 {
         findings.error(&zones.span, Fault::new(Code::NothingListed, "at least one zone is needed"));
     }
-    for (index, zone) in zones.value.items.iter().enumerate() {
-        if zones.value.items.iter().take(index).any(|earlier| earlier.value == zone.value) {
+    let mut seen = std::collections::BTreeSet::new();
+    for zone in &zones.value.items {
+        if !seen.insert(&zone.value.0) {
             findings.error(&zone.span, Fault::new(Code::Repeated, format!("zone {} is listed twice", zone.value.0)));
         }
     }
