@@ -95,6 +95,10 @@ impl MemoryObjects {
         self.inner().is_public = is_public;
     }
 
+    pub fn reads(&self) -> u64 {
+        self.inner().reads
+    }
+
     /// Every so many reads find nothing, as in a bucket whose versioning is new; `None` ends it.
     pub fn miss_every(&self, reads: Option<u64>) {
         self.inner().misses_every = reads;

@@ -11,6 +11,7 @@
 
 use std::collections::BTreeSet;
 
+use futures::{StreamExt, TryStreamExt};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -169,22 +170,47 @@ impl Snapshot {
     }
 }
 
+/// The descriptions that are read at a time.
+const AT_ONCE: usize = 16;
+
 impl ClusterStore {
     /// All snapshots that are whole as far as their descriptions tell, and those whose description is damaged; the oldest first.
+    /// It makes a call for each.
     pub async fn snapshots(&self) -> Result<Vec<Listed>, StoreError> {
-        let mut all = vec![];
-        let ids = self.described().await?;
-        for id in &ids {
-            let snapshot = match self.settler.read(&self.snapshot_key(&format!("{id}.json"))?).await {
-                // An old one may be archived, or have a KMS key that is disabled. That must not hide the newer ones.
-                Err(StoreError::Failed { message, .. }) if Some(id) != ids.last() => {
-                    Some(Err(format!("it cannot be read: {message}")))
-                }
-                read => read?.map(|object| Described::read(&object.bytes, self.cluster(), id)),
-            };
-            all.extend(snapshot.map(|snapshot| Listed { snapshot, id: id.clone() }));
+        self.snapshots_where(|_| true).await
+    }
+
+    /// The same for some ids.
+    pub async fn snapshots_where(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<Listed>, StoreError> {
+        let ids = self.snapshot_ids().await?;
+        let reads: Vec<_> = ids.iter().filter(|id| is_wanted(id)).map(|id| self.read_description(id, &ids)).collect();
+        let read: Vec<_> = futures::stream::iter(reads).buffered(AT_ONCE).try_collect().await?;
+        Ok(read.into_iter().flatten().collect())
+    }
+
+    /// The newest whole snapshot of the cluster with this uid. It reads no older description.
+    pub async fn newest_snapshot(&self, uid: &str) -> Result<Option<Snapshot>, StoreError> {
+        let ids = self.snapshot_ids().await?;
+        for id in ids.iter().rev() {
+            if let Some(Listed { snapshot: Ok(snapshot), .. }) = self.read_description(id, &ids).await?
+                && snapshot.uid == uid
+            {
+                return Ok(Some(snapshot));
+            }
         }
-        Ok(all)
+        Ok(None)
+    }
+
+    /// `None`: it was deleted since `all` were listed.
+    async fn read_description(&self, id: &str, all: &BTreeSet<String>) -> Result<Option<Listed>, StoreError> {
+        let snapshot = match self.settler.read(&self.snapshot_key(&format!("{id}.json"))?).await {
+            // An old one may be archived, or have a KMS key that is disabled. That must not hide the newer ones.
+            Err(StoreError::Failed { message, .. }) if all.last().is_some_and(|newest| newest != id) => {
+                Some(Err(format!("it cannot be read: {message}")))
+            }
+            read => read?.map(|object| Described::read(&object.bytes, self.cluster(), id)),
+        };
+        Ok(snapshot.map(|snapshot| Listed { snapshot, id: id.to_owned() }))
     }
 
     /// Stores a part, from 1. Only the same bytes may be there already.
@@ -232,7 +258,7 @@ impl ClusterStore {
 
     /// Takes parts away that no description names, and says how many. With the lock held: another run's may be on their way otherwise.
     pub async fn sweep_parts(&self) -> Result<usize, StoreError> {
-        let known = self.described().await?;
+        let known = self.snapshot_ids().await?;
         // Control planes write without the lock, and sweep their own.
         let lost = self.parts_where(|of| !known.contains(of) && !Schedule::took(of)).await?;
         for key in &lost {
@@ -262,8 +288,8 @@ impl ClusterStore {
         }
     }
 
-    /// Ids with a description, sorted.
-    async fn described(&self) -> Result<BTreeSet<String>, StoreError> {
+    /// The ids that have a description, the oldest first. It reads none of them.
+    pub async fn snapshot_ids(&self) -> Result<BTreeSet<String>, StoreError> {
         Ok(self.described_in(&self.settler.list(&self.key(ETCD)).await?))
     }
 

@@ -159,7 +159,7 @@ pub async fn prepare_delete(
     env.refuse_outdated(name).await?;
     let (mut prepared, _) = make_plan(env, &opened, &opened.state, also).await?;
     // A policy may deny the snapshots.
-    if opened.held.is_some() && !opened.store.snapshots().await.is_ok_and(|snapshots| snapshots.is_empty()) {
+    if opened.held.is_some() && !opened.store.snapshot_ids().await.is_ok_and(|snapshots| snapshots.is_empty()) {
         let fate = if also.history { "are deleted" } else { "become unusable, because the state and the keys are deleted" };
         let copy = Suggest::StateCopy.of(name).option("--to", "file://DIR").yes();
         prepared.plan.warnings.push(format!("the snapshots of etcd {fate}; to keep a way back, first:  {copy}"));
@@ -335,7 +335,7 @@ async fn locked(
             None => None,
         };
         opened.store.forget(held.as_ref(), !purge).await?;
-        let snapshots = if purge { 0 } else { opened.store.snapshots().await?.len() };
+        let snapshots = if purge { 0 } else { opened.store.snapshot_ids().await?.len() };
         kept_snapshots = (snapshots > 0).then(|| (snapshots, format!("{}/etcd", opened.store.location())));
         kept = (!purge && recorder.is_some()).then(|| format!("{}/revisions", opened.store.location()));
     }

@@ -2,7 +2,7 @@
 
 use tokio_util::sync::CancellationToken;
 
-use super::{LiveCluster, Reader, newest};
+use super::{LiveCluster, Reader};
 use crate::apply::{Event, Sink};
 use crate::diagnostic::Diagnostic;
 use crate::run::locked::LockedRun;
@@ -36,7 +36,8 @@ async fn copy(
     let mut listed = source.snapshots().await?;
     listed.retain(|listed| id.is_none_or(|id| listed.id == id));
     let damaged = listed.iter().rev().find_map(|listed| Some(format!("{}: {}", listed.id, listed.snapshot.as_ref().err()?)));
-    let Some(snapshot) = newest(listed, &site.state.uid) else {
+    let mut whole = listed.into_iter().filter_map(|listed| listed.snapshot.ok());
+    let Some(snapshot) = whole.rfind(|snapshot| snapshot.uid == site.state.uid) else {
         let what =
             format!("{place} has no such snapshot of this cluster{}", damaged.map(|why| format!("; {why}")).unwrap_or_default());
         return Err(refusal(what, "name the place that etcd.snapshot_to names, or a copy of it"));

@@ -111,9 +111,10 @@ impl LiveCluster {
 /// Looks, and changes nothing.
 pub async fn etcd_status(env: &Env, name: Option<&str>) -> Result<EtcdReport, OperationError> {
     let site = LiveCluster::open(env, &env.name(name).await?).await?;
-    let (told, listed, restore) = futures::join!(site.status(), site.store.snapshots(), site.store.restore());
+    let (told, newest, restore) =
+        futures::join!(site.status(), site.store.newest_snapshot(&site.state.uid), site.store.restore());
     let (etcd, silent, has_quorum) = told?;
-    let newest = newest(listed?, &site.state.uid);
+    let newest = newest?;
     Ok(EtcdReport {
         cluster: site.state.cluster.clone(),
         etcd,
@@ -131,10 +132,6 @@ pub async fn etcd_snapshots(env: &Env, name: Option<&str>) -> Result<SnapshotLis
     let (store, held) = env.held(&name).await?;
     let (snapshots, restore) = (store.snapshots().await?, store.restore().await?);
     Ok(SnapshotList { cluster: name, uid: held.state.uid, snapshots, location: format!("{}/etcd", store.location()), restore })
-}
-
-pub(in crate::operation) fn newest(listed: Vec<Listed>, uid: &str) -> Option<Snapshot> {
-    listed.into_iter().filter_map(|listed| listed.snapshot.ok()).rfind(|snapshot| snapshot.uid == uid)
 }
 
 /// Reads a stored snapshot part by part, and compares it with its description at the end.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::restore::{LATEST, Restoring, find_snapshot, revision, stage};
 use super::save::{Order, work};
-use super::{LiveCluster, newest, salvage, verify};
+use super::{LiveCluster, salvage, verify};
 use crate::apply::{self, Outcome, World};
 use crate::bootstrap::EtcdWork;
 use crate::observe::account;
@@ -76,7 +76,7 @@ pub(in crate::operation) async fn add_findings(
     });
     if state.has_served() && !has_member {
         let store = env.store(&state.cluster)?;
-        findings.newest_snapshot = newest(store.snapshots().await?, &state.uid).map(|snapshot| snapshot.id);
+        findings.newest_snapshot = store.newest_snapshot(&state.uid).await?.map(|snapshot| snapshot.id);
         let id = match request.etcd_source.as_ref().or(state.unstarted_recovery().map(|begun| &begun.source)) {
             Some(EtcdSource::Snapshot(id)) => id,
             Some(EtcdSource::Empty) => return Ok(()),

@@ -24,7 +24,7 @@ use crate::store::{ClusterStore, Restore, RestorePhase, Snapshot};
 use crate::suggestion::Suggest;
 use crate::task::NodeTask;
 
-use super::{LiveCluster, Reader, newest, verify};
+use super::{LiveCluster, Reader, verify};
 
 /// The snapshot that is meant where no name is.
 pub const LATEST: &str = "latest";
@@ -109,17 +109,18 @@ fn members(site: &LiveCluster) -> Vec<String> {
 
 /// The snapshot of that name, if it is one of this cluster.
 pub(super) async fn find_snapshot(store: &ClusterStore, state: &State, id: &str) -> Result<Snapshot, OperationError> {
-    let listed = store.snapshots().await?;
-    let names: Vec<String> = listed.iter().map(|listed| listed.id.clone()).collect();
     let found = match id {
-        LATEST => newest(listed, &state.uid).map(Ok),
-        id => listed.into_iter().find(|listed| listed.id == id).map(|listed| listed.snapshot),
+        LATEST => store.newest_snapshot(&state.uid).await?.map(Ok),
+        id => store.snapshots_where(|other| other == id).await?.pop().map(|listed| listed.snapshot),
     };
     let cluster = &state.cluster;
     let snapshot = match found {
         Some(Ok(snapshot)) => snapshot,
         Some(Err(why)) => return Err(refused(id, why, Suggest::EtcdList.of(cluster).to_string())),
-        None => return Err(OperationError::UnknownSnapshot { cluster: cluster.clone(), id: id.to_owned(), known: names }),
+        None => {
+            let known = store.snapshot_ids().await?.into_iter().collect();
+            return Err(OperationError::UnknownSnapshot { cluster: cluster.clone(), id: id.to_owned(), known });
+        }
     };
     let list = Suggest::EtcdList.of(cluster).to_string();
     if snapshot.uid != state.uid {

@@ -2,8 +2,8 @@
 
 use serde::Deserialize;
 
+use super::LiveCluster;
 use super::save::{Order, publish, transfer, work};
-use super::{LiveCluster, newest};
 use crate::bootstrap::EtcdWork;
 use crate::cluster::Quorum;
 use crate::recorded::SurvivingVolume;
@@ -66,7 +66,7 @@ pub(super) async fn save_most_recent(
             Err(why) => warnings.push(format!("{} cannot be read: {why}", volume.id)),
         }
     }
-    let (mut logs, stored) = (rank(logs), newest(site.store.snapshots().await?, &site.state.uid));
+    let (mut logs, stored) = (rank(logs), site.store.newest_snapshot(&site.state.uid).await?);
     // A volume from before a roll may be all that is left. An earlier attempt has stored a snapshot of the same data.
     let taken = stored.as_ref().filter(|snapshot| snapshot.why != order.why).map_or(0, |snapshot| snapshot.taken.as_second());
     let is_recent = |log: &LogEnd| log.written.saturating_add(CLOCK_MARGIN) >= taken;

@@ -1,6 +1,6 @@
 //! `etcd snapshot`: taken and checked on a control plane, brought here part by part, stored, read back, and only then described.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -215,10 +215,12 @@ async fn proven(site: &LiveCluster, snapshot: &Snapshot) -> Result<(), Operation
 /// Older ones go only when the new one is listed, which it is only because all of it could be read. Damaged ones, and those of an earlier
 /// cluster of this name, are left to people.
 async fn retain(site: &LiveCluster, new: &Snapshot, order: &Order<'_>) -> Result<Vec<String>, OperationError> {
-    let listed = site.store.snapshots().await?;
-    let kind = |snapshot: &Snapshot| {
-        snapshot.uid == site.state.uid && snapshot.why.is_some() == new.why.is_some() && !Schedule::took(&snapshot.id)
-    };
+    let keep = usize::try_from(order.keep.max(1)).unwrap_or(usize::MAX);
+    let mut ids = site.store.snapshot_ids().await?;
+    ids.retain(|id| !Schedule::took(id));
+    let staying = list_staying(&ids, keep, site.state.model.snapshots_kept_for, order.clock.now());
+    let listed = site.store.snapshots_where(|id| id == new.id || (ids.contains(id) && !staying.contains(id))).await?;
+    let kind = |snapshot: &Snapshot| snapshot.uid == site.state.uid && snapshot.why.is_some() == new.why.is_some();
     let ours: Vec<Snapshot> = listed.into_iter().filter_map(|listed| listed.snapshot.ok()).filter(kind).collect();
     if !ours.contains(new) {
         return Err(OperationError::Failed(format!(
@@ -227,7 +229,6 @@ async fn retain(site: &LiveCluster, new: &Snapshot, order: &Order<'_>) -> Result
         )));
     }
     let mut dropped = vec![];
-    let keep = usize::try_from(order.keep.max(1)).unwrap_or(usize::MAX);
     let daily = last_of_each_day(&ours, site.state.model.snapshots_kept_for, order.clock.now());
     for old in ours.iter().take(ours.len().saturating_sub(keep)).filter(|old| *old != new && !daily.contains(old)) {
         order.hold.confirm().await?;
@@ -235,6 +236,19 @@ async fn retain(site: &LiveCluster, new: &Snapshot, order: &Order<'_>) -> Result
         dropped.push(old.id.clone());
     }
     Ok(dropped)
+}
+
+/// The ids that are the only ones of their day, and young enough. They stay whatever their descriptions say, so these are not read.
+/// The newest `keep` are read all the same, because they decide which older ones go.
+fn list_staying(ids: &BTreeSet<String>, keep: usize, days: Option<u32>, now: Timestamp) -> BTreeSet<&str> {
+    let Some(first) = days.and_then(|days| now.checked_sub(jiff::SignedDuration::from_hours(24 * i64::from(days))).ok()) else {
+        return BTreeSet::new();
+    };
+    let (all, first) = (Vec::from_iter(ids.iter().map(String::as_str)), Snapshot::name(first, ""));
+    let is_same_day = |one: &&str, other: &&str| one.split('T').next() == other.split('T').next();
+    let alone = all.chunk_by(is_same_day).filter(|day| day.len() == 1).flatten().copied();
+    let newest = all.iter().rev().take(keep).next_back().copied().unwrap_or_default();
+    alone.filter(|id| *id > first.as_str() && *id < newest).collect()
 }
 
 /// Of snapshots in the order of their times, the last one of each UTC day that is at most `days` old.

@@ -71,7 +71,9 @@ pub(super) async fn judge_source(
     let ring = require_pki(store, state).await?.encryption;
     let give_up = format!("give all data up:  {}", Suggest::Update.of(&state.cluster).flag("--empty-etcd"));
     // `latest` would pass over a snapshot whose description is damaged.
-    let unread = store.snapshots().await?.pop().filter(|newest| id == LATEST && newest.snapshot.is_err());
+    let last = store.snapshot_ids().await?.pop_last();
+    let newest = store.snapshots_where(|other| id == LATEST && Some(other) == last.as_deref()).await?.pop();
+    let unread = newest.filter(|newest| newest.snapshot.is_err());
     let (id, why) = match find_snapshot(store, state, unread.as_ref().map_or(id, |newest| &newest.id)).await {
         Ok(snapshot) if minor(&snapshot.kubernetes) > minor(&state.model.kubernetes.to_string()) => {
             let what = format!(

@@ -14,7 +14,6 @@ use crate::desired::machines::node_name;
 use crate::observe::images;
 use crate::observe::scaling::failed_launches;
 use crate::observed::{Observed, ScalingGroup};
-use crate::operation::etcd::newest;
 use crate::operation::runner::{RunnerStatus, check_runner};
 use crate::operation::show::outdated::{BRIEFLY, Lookup, look_up_patches};
 use crate::operation::validate::CertificateEnd;
@@ -194,11 +193,13 @@ pub async fn status(env: &Env, name: Option<&str>) -> Result<(Status, Option<Ope
     }
     // Not everybody may read them.
     let keys = stored_pki(&store).await.map_err(summarize);
-    let (snapshots, certificates) =
-        futures::join!(store.snapshots(), certificates(env, &held.state, prepared.as_ref().map(|seen| &seen.observed), &keys));
+    let (newest, certificates) = futures::join!(
+        store.newest_snapshot(&held.state.uid),
+        certificates(env, &held.state, prepared.as_ref().map(|seen| &seen.observed), &keys)
+    );
     (status.authorities, status.certificates) = (authorities(&keys), certificates);
     let short = |snapshot: Snapshot| Newest { id: snapshot.id, taken: snapshot.taken, why: snapshot.why };
-    status.snapshot = snapshots.map(|listed| newest(listed, &held.state.uid).map(short)).map_err(|error| summarize(error.into()));
+    status.snapshot = newest.map(|newest| newest.map(short)).map_err(|error| summarize(error.into()));
     status.snapshot_overdue =
         status.snapshot.as_ref().is_ok_and(|newest| is_overdue(&held.state, newest.as_ref(), env.clock.now()));
     if let Some(run) = held.state.last_run.as_ref()

@@ -4,7 +4,6 @@ use jiff::Timestamp;
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
-use super::copy_state::list_snapshots;
 use super::move_state::refuse;
 use crate::cloud::Scope;
 use crate::cluster::{Platform, Role};
@@ -77,7 +76,7 @@ async fn prepare(env: &Env, name: &str, open_store: &impl OpenStore) -> Result<(
         held.succeed(&stamp);
     }
     forget_lost(&mut held.state, &machines);
-    let newest_snapshot = list_snapshots(&store, &held.state.uid).await?.pop().map(|snapshot| snapshot.id);
+    let newest_snapshot = store.newest_snapshot(&held.state.uid).await?.map(|snapshot| snapshot.id);
     Ok((Activation { cluster: name.to_owned(), copy_of: of, copied, newest_snapshot, warnings }, held))
 }
 

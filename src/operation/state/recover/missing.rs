@@ -56,7 +56,7 @@ pub(super) async fn record_lost_etcd(opened: &Opened, state: &mut State, has_key
         return Ok(());
     }
     let has_volumes = if_allowed(opened.cloud.etcd_volumes(&state.uid).await)?.is_some_and(|volumes| !volumes.is_empty());
-    if !has_volumes && crate::operation::etcd::newest(opened.store.snapshots().await?, &state.uid).is_none() {
+    if !has_volumes && opened.store.newest_snapshot(&state.uid).await?.is_none() {
         return Ok(());
     }
     if !has_keys {

@@ -148,7 +148,7 @@ pub(super) fn with(mut findings: Findings, obstacle: Obstacle) -> Findings {
 
 /// Whoever has deleted a cluster by mistake expects it back with its data.
 async fn warn_of_deleted_cluster(opened: &Opened) -> Option<String> {
-    let (name, snapshots) = (&opened.cluster.name, opened.store.snapshots().await.ok()?.len());
+    let (name, snapshots) = (&opened.cluster.name, opened.store.snapshot_ids().await.ok()?.len());
     (snapshots > 0).then(|| {
         format!(
             "a deleted cluster {name} has left snapshots of etcd in this store, and this plan creates an empty cluster; \
