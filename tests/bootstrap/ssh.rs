@@ -62,6 +62,15 @@ async fn a_command_gives_its_output_status_and_large_stdin_arrives_whole() {
 }
 
 #[tokio::test]
+async fn an_answer_is_whole_or_an_error() {
+    let pair = Pair::new("ed25519", "");
+    let connection = open(&pair.target()).await.unwrap();
+    assert_eq!(ask(&connection, "head -c 5200000 /dev/zero", b"").await.unwrap().stdout.len(), 5_200_000);
+    let error = ask(&connection, "head -c 5300000 /dev/zero", b"").await.unwrap_err();
+    assert!(matches!(error, SshError::Oversized { mib: 5, .. }) && !error.is_retryable(), "{error}");
+}
+
+#[tokio::test]
 async fn every_kind_of_user_key_works_with_and_without_a_passphrase() {
     for (kind, passphrase) in
         [("ed25519", ""), ("ecdsa", ""), ("rsa", ""), ("ed25519", "s3cret"), ("ecdsa", "s3cret"), ("rsa", "s3cret")]

@@ -54,6 +54,8 @@ pub enum SshError {
     NoShell { at: String, said: String },
     #[error("the command did not finish within {limit:?}; if the machine is just slow, raise timeout_factor in the spec")]
     TooSlow { limit: Duration },
+    #[error("the answer of {at} has more than {mib} MiB, so none of it is used")]
+    Oversized { at: String, mib: usize },
     #[error("cannot read the files to upload: {detail}")]
     Source { detail: String },
     #[error("not sent: {cause}")]
@@ -82,6 +84,7 @@ impl SshError {
             | Self::KeyFile { .. }
             | Self::OtherPair { .. }
             | Self::TooSlow { .. }
+            | Self::Oversized { .. }
             | Self::NoShell { .. }
             | Self::Source { .. } => false,
         }

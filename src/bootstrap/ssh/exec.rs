@@ -12,8 +12,8 @@ use super::error::again;
 use super::wire::{interest, wait_ready};
 use super::{Call, Output, SshError, Stdin};
 
-/// A part of a snapshot, and room for what a login shell prints around it.
-const STDOUT_KEPT: usize = 5 << 20;
+/// A part of a snapshot, and room for what a login shell prints around it. More is an error, once the command has ended.
+const STDOUT_LIMIT: usize = 5 << 20;
 const STDERR_KEPT: usize = 1 << 20;
 const CHUNK: usize = 128 * 1024;
 /// How often a wait looks whether it is still wanted.
@@ -38,13 +38,14 @@ pub(super) fn run(link: &Link, call: Call, keepalive: Duration, unwanted: &Atomi
     let mut chunk = vec![0; CHUNK];
     loop {
         let mut moved = source.feed(&mut channel, link)?;
-        moved |= drain(&mut channel.stream(0), &mut chunk, &mut output.stdout, STDOUT_KEPT, link)?;
+        moved |= drain(&mut channel.stream(0), &mut chunk, &mut output.stdout, STDOUT_LIMIT + 1, link)?;
         let known = output.stderr.len();
         moved |= drain(&mut channel.stderr(), &mut chunk, &mut output.stderr, STDERR_KEPT, link)?;
         if let (Some(heard), Some(new @ [_, ..])) = (&call.heard, output.stderr.get(known..)) {
             heard(new);
         }
-        if channel.eof() {
+        // libssh2 may report the end while it still holds output.
+        if !moved && channel.eof() {
             break;
         }
         match moved {
@@ -52,6 +53,9 @@ pub(super) fn run(link: &Link, call: Call, keepalive: Duration, unwanted: &Atomi
             false => wait.once()?,
         }
         wait.check()?;
+    }
+    if output.stdout.len() > STDOUT_LIMIT {
+        return Err(SshError::Oversized { at: link.at.clone(), mib: STDOUT_LIMIT >> 20 });
     }
     wait.until(|| channel.close())?;
     wait.until(|| channel.wait_close())?;

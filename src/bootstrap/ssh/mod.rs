@@ -162,7 +162,7 @@ pub enum Stdin {
 pub struct Output {
     /// `None`: ended by a signal, or the far end sent no status.
     pub status: Option<i32>,
-    /// At most 5 MiB are kept. What the login shell prints is not part of it.
+    /// It is whole: more than 5 MiB are [`SshError::Oversized`]. What the login shell prints is not part of it.
     pub stdout: Vec<u8>,
     /// At most 1 MiB is kept.
     pub stderr: Vec<u8>,
