@@ -144,7 +144,8 @@ async fn machines_become_a_cluster_and_a_second_run_does_nothing() {
             let told = run(&nodes, NodeTask::Label, slot, &relabelled).await;
             assert_eq!(told.steps(), [("labels".to_owned(), round == 1)]);
         }
-        let said = nodes.ask(kubewright::inspect::Query::Nodes, "cp-1", relabelled).await.unwrap();
+        let request = kubewright::inspect::objects::Request { path: "/api/v1/nodes".into(), ..Default::default() };
+        let said = nodes.ask(kubewright::inspect::Query::Objects(vec![request]), "cp-1", relabelled).await.unwrap();
         assert_eq!((said.matches("green").count(), said.matches("\"team\"").count()), (2, 2), "{said}");
     }
     lap("labelled");

@@ -40,6 +40,10 @@ impl Nodes for Tasks {
         self
     }
 
+    async fn write(&self, write: crate::inspect::Write, _: &str, _: Arc<Fleet>) -> Result<String, NodeError> {
+        Ok(crate::bootstrap::fake::api::accept_write(&write))
+    }
+
     async fn etcd(&self, _: &crate::bootstrap::EtcdWork, _: &str, _: Arc<Fleet>, _: Events) -> Result<Vec<u8>, NodeError> {
         Ok(vec![])
     }
@@ -64,7 +68,8 @@ impl Nodes for Tasks {
 #[async_trait]
 impl NodeReader for Tasks {
     async fn ask(&self, query: crate::inspect::Query, _: &str, _: Arc<Fleet>) -> Result<String, NodeError> {
-        Ok(crate::bootstrap::fake::answer_drain(&query).unwrap_or_default())
+        let crate::inspect::Query::Objects(requests) = query else { return Ok(String::new()) };
+        Ok(crate::bootstrap::fake::api::answer_without_objects(&requests))
     }
 }
 

@@ -51,7 +51,7 @@ impl World {
     }
 
     pub fn reach(&self, fleet: &Arc<Fleet>) -> Connection {
-        Connection { nodes: Arc::clone(&self.nodes), fleet: Arc::clone(fleet) }
+        Connection { nodes: Arc::clone(&self.nodes), fleet: Arc::clone(fleet), clock: Arc::clone(&self.clock) }
     }
 
     /// Before something is asked again. Nothing is in flight meanwhile, so the first interrupt ends it.

@@ -1,5 +1,6 @@
 //! [`Nodes`] that remember what they were asked, for tests of what calls them.
 
+pub mod api;
 mod applied;
 mod asked;
 mod hosts;
@@ -7,13 +8,12 @@ mod keys;
 mod kubeadm;
 mod kubelets;
 mod members;
-mod pods;
+mod questions;
 mod resumed;
 mod trial;
 
 pub use asked::Asked;
 pub use kubelets::KubeletFault;
-pub use pods::answer_drain;
 pub use resumed::ResumedNodes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,8 +28,8 @@ use crate::clock::Clock;
 use crate::cluster::policy::{etcd::bridge, etcd_version};
 use crate::cluster::{KubernetesVersion, Peers, policy};
 use crate::digest::sha256;
-use crate::inspect::Query;
-use crate::recipe::{Fleet, Machine};
+use crate::inspect::{Query, Write};
+use crate::recipe::Fleet;
 use crate::task::NodeTask;
 
 /// Remembers tasks, fails on demand, takes time on a clock. Clones share what they remember.
@@ -45,6 +45,9 @@ struct Inner {
     faults: BTreeMap<(NodeTask, String), Vec<NodeError>>,
     durations: BTreeMap<NodeTask, Duration>,
     answers: Vec<(Query, String, Result<String, String>)>,
+    /// To [`Write::NewService`].
+    new_service: String,
+    shown: api::Shown,
     /// Instances that nobody reaches.
     silent: BTreeSet<String>,
     kubelets: kubelets::Kubelets,
@@ -71,13 +74,14 @@ impl FakeNodes {
 
     /// Nodes of their own, which start equal.
     pub fn fork(&self) -> Self {
-        let Inner { tasks, faults, durations, answers, silent, etcd, hosts, keys, journals, kubeadm, kubelets, .. } =
+        let Inner { tasks, faults, durations, answers, silent, etcd, hosts, keys, journals, kubeadm, kubelets, shown, .. } =
             &*self.lock();
         let inner = Inner {
             tasks: tasks.clone(),
             faults: faults.clone(),
             durations: durations.clone(),
             answers: answers.clone(),
+            shown: shown.clone(),
             silent: silent.clone(),
             kubelets: kubelets.clone(),
             etcd: etcd.clone(),
@@ -117,9 +121,15 @@ impl FakeNodes {
         inner.answers.push((query, slot.into(), said.map(Into::into).map_err(Into::into)));
     }
 
+    /// What a new Service shows from now on.
+    pub fn answer_new_service(&self, said: &str) {
+        self.lock().new_service = said.into();
+    }
+
     /// Every question gets its usual answer again.
     pub fn forget_answers(&self) {
-        self.lock().answers.clear();
+        let mut inner = self.lock();
+        (inner.answers, inner.shown) = Default::default();
     }
 
     /// A machine is off, or its network is: it answers nothing, and the others see that.
@@ -221,6 +231,16 @@ impl Nodes for FakeNodes {
         inner.etcd.work(work, slot, &planes).map_err(|cause| made_up(slot, work.as_str(), &cause))
     }
 
+    async fn write(&self, write: Write, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        let mut inner = self.lock();
+        let instance = inner.enter(slot, &fleet, !matches!(write, Write::Stamp(_)))?;
+        Ok(match write {
+            Write::Stamp(new) => inner.hosts.entry(instance).or_default().exchange_stamp(&fleet.uid, Some(&new)),
+            Write::NewService => inner.new_service.clone(),
+            Write::Edit { .. } | Write::Probes(_) => api::accept_write(&write),
+        })
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         let machine = fleet.machines.get(slot);
         let (number, duration) = {
@@ -280,108 +300,5 @@ impl Nodes for FakeNodes {
                 Ok(())
             }
         }
-    }
-}
-
-#[async_trait]
-impl NodeReader for FakeNodes {
-    /// Every control plane answers, and every machine that joined is a Ready node.
-    async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
-        let mut inner = self.lock();
-        inner.queries += 1;
-        if let Some(cause) = &inner.barred {
-            return Err(NodeError { here: true, exit: None, ..made_up(slot, "ssh", cause) });
-        }
-        if let Some((.., said)) = inner.answers.iter().find(|(other, of, _)| (other, of.as_str()) == (&query, slot)) {
-            return said.clone().map_err(|cause| made_up(slot, "ask", &cause));
-        }
-        let stopped = inner.etcd.stopped.contains(slot);
-        if stopped && !matches!(query, Query::EtcdStatus | Query::Look | Query::Host | Query::Stamp(_) | Query::Keys) {
-            return Err(made_up(slot, "ask", "connection refused"));
-        }
-        let instance = fleet.machines.get(slot).map(|machine| machine.instance.clone()).unwrap_or_default();
-        if inner.silent.contains(&instance) {
-            return Err(NodeError { retryable: true, exit: None, ..made_up(slot, "ask", "no answer") });
-        }
-        let joins = [NodeTask::Init, NodeTask::JoinControlPlane, NodeTask::JoinWorker, NodeTask::Adopt];
-        let did = |asked: &&Asked| asked.succeeded == Some(true);
-        let joined = inner.tasks.iter().filter(|asked| joins.contains(&asked.task)).filter(did);
-        let last = |instance: &str, tasks: &[NodeTask]| {
-            let of = inner.tasks.iter().filter(did).filter(|asked| asked.instance == instance && tasks.contains(&asked.task));
-            of.map(|asked| asked.task).next_back()
-        };
-        let version = |instance: &str| {
-            let upgrades = [NodeTask::Adopt, NodeTask::Upgrade, NodeTask::UpgradeFirst];
-            let moved = |asked: &&Asked| upgrades.contains(&asked.task) || asked.task.joins();
-            let of = inner.tasks.iter().filter(did).filter(moved).filter(|asked| asked.instance == instance);
-            of.filter_map(|asked| asked.kubernetes).next_back().map(|version| format!("v{version}")).unwrap_or_default()
-        };
-        let gone = [NodeTask::Drain, NodeTask::Forget];
-        let marks = [NodeTask::Cordon, NodeTask::Uncordon, NodeTask::Evict, NodeTask::DeletePods];
-        // Machines of Auto Scaling groups join by themselves.
-        let scales = |machine: &&Machine| fleet.group_of(machine).is_some_and(|group| group.scaling().is_some());
-        let alone = fleet
-            .machines
-            .values()
-            .filter(scales)
-            .filter(|machine| last(&machine.instance, &[gone.as_slice(), &joins].concat()).is_none());
-        let alone: Vec<Asked> = alone.map(|machine| Asked::of(NodeTask::JoinWorker, &machine.slot, &fleet)).collect();
-        let nodes: Vec<_> = joined
-            .filter(|asked| last(&asked.instance, &[gone.as_slice(), &joins].concat()).is_some_and(|task| !gone.contains(&task)))
-            .chain(&alone)
-            .map(|asked| {
-                let is_down = inner.silent.contains(&asked.instance) || inner.kubelets.faults.contains_key(&asked.instance);
-                let ready = if is_down { "Unknown" } else { "True" };
-                let unschedulable = last(&asked.instance, &marks).is_some_and(|task| task != NodeTask::Uncordon);
-                serde_json::json!({
-                    "metadata": {"name": asked.instance, "annotations": inner.kubelets.annotations.get(&asked.instance)},
-                    "spec": {"unschedulable": unschedulable},
-                    "status": {"conditions": [{"type": "Ready", "status": ready}], "nodeInfo": {"kubeletVersion": version(&asked.instance)}},
-                })
-            })
-            .collect();
-        Ok(match query {
-            Query::Endpoint(_) if inner.kubelets.is_cut_off(&instance) => return Err(made_up(slot, "ask", "i/o timeout")),
-            Query::Readyz | Query::Endpoint(_) | Query::Forwarding => "ok".into(),
-            Query::Host => {
-                fleet.machines.get(slot).map(|machine| hosts::facts(inner.hosts.get(&instance), machine)).unwrap_or_default()
-            }
-            Query::Probes(probes) => {
-                let list = |n, name| {
-                    format!("Pod {name} 10.0.0.{n} fd00::{n}\nService {name} 10.0.1.{n}\nService {name}-ipv6 fd01::{n}\n")
-                };
-                (1..).zip(probes).map(|(n, (name, _))| list(n, name)).collect()
-            }
-            Query::Stamp(new) => inner.hosts.entry(instance).or_default().exchange_stamp(&fleet.uid, new.as_ref()),
-            Query::Ipv6Address => "fd00:1::1".into(),
-            Query::Applied => {
-                fleet.machines.get(slot).map(|machine| inner.journals.answer(&inner.tasks, &fleet, machine)).unwrap_or_default()
-            }
-            Query::Keys => inner.keys.read(&fleet, &instance),
-            Query::Kubeadm => fleet.machines.get(slot).map(|machine| kubeadm::answer(&inner, machine)).unwrap_or_default(),
-            Query::KubeadmKeys(_) => inner.keys.read_kubeadm(&fleet, &instance),
-            Query::Reach(targets) => targets.into_iter().map(|target| target + " yes\n").collect(),
-            Query::Version => trial::answer_version(&inner.tasks, &instance, &version(&instance)),
-            Query::Nodes => serde_json::json!({ "items": nodes }).to_string(),
-            // Every image lacks one update.
-            Query::Patches => last(&instance, &[NodeTask::Patch]).map_or("package openssl\n", |_| "").into(),
-            Query::EventsEtcd { .. }
-            | Query::NewService
-            | Query::Stuck
-            | Query::Sandboxes
-            | Query::Charts
-            | Query::DrainCheck { .. } => String::new(),
-            Query::NodeLabels | Query::Manifests | Query::Refusals | Query::Differences | Query::Admitted => String::new(),
-            Query::Touched | Query::ComparedFiles | Query::Symptoms(_) | Query::Flapping => String::new(),
-            Query::OwnedObjects => "listed\n".into(),
-            Query::Objects(_) | Query::Edit { .. } => answer_drain(&query).unwrap_or_default(),
-            Query::Pods | Query::Volumes => serde_json::json!({ "items": [] }).to_string(),
-            Query::Vitals | Query::Look | Query::Certificates | Query::News | Query::Dump | Query::OldCa(_) => String::new(),
-            Query::EtcdStatus if stopped => String::new(),
-            Query::Etcd | Query::EtcdStatus => members::etcd(&inner.tasks, &instance, &inner.silent, &inner.etcd),
-            Query::RuntimeConfig => hosts::answer_runtime_config(&fleet, slot).into(),
-            Query::Deprecated => "process_start_time_seconds 1.7672256e+09\n".into(),
-            Query::Budgets => "{\"items\":[]}\n{\"items\":[]}".into(),
-        })
     }
 }

@@ -212,7 +212,7 @@ fn restore_everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     let machine = Machine { parts: files.chain(objects).collect(), ..place.machine.clone() };
     let mut scripts =
         installed::query_touched(place)? + &installed::query_files(place)? + &installed::query_objects(place.cluster)?;
-    scripts += &installed::query_symptoms(place, std::slice::from_ref(node))?;
+    scripts += &installed::query_symptoms(place)?;
     for task in [NodeTask::RestoreFiles, NodeTask::RestoreObjects] {
         scripts.extend(crate::recipe::node::steps(task, Place { machine: &machine, ..place }, pki, None)?.iter().map(script));
     }
@@ -265,9 +265,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
     }
     let (node, address) = (&place.machine.node, &place.machine.private_address);
     scripts += &render("steps/taken.sh.j2", json!({"node": node, "address": address}))?;
-    for query in
-        ["admitted", "flapping", "kubeadm", "manifests", "node-labels", "patches", "read-keys", "refusals", "sandboxes", "stuck"]
-    {
+    for query in ["admitted", "kubeadm", "manifests", "patches", "read-keys", "refusals"] {
         scripts += &steps::body(query, json!({}))?;
     }
     scripts += &steps::body("metrics-firewall", json!({"ipv4": node, "ipv6": address}))?;
@@ -282,7 +280,7 @@ fn everything(place: Place<'_>, pki: &Pki) -> Result<String, String> {
         "queries/drain-check.sh.j2",
         json!({"text": node, "has_interpreter": false, "variables": [format!("A={node}")]}),
     )?;
-    scripts += &render("queries/api-objects.sh.j2", json!({"paths": [node, address]}))?;
+    scripts += &render("queries/api-objects.sh.j2", json!({"requests": [{"path": node, "accept": address}]}))?;
     scripts += &render("queries/pods.sh.j2", json!({"node": node}))?;
     scripts += &render("queries/logs.sh.j2", json!({"unit": node, "lines": 9, "follow": true}))?;
     scripts += &render("queries/dump.sh.j2", json!({"mark": node}))?;

@@ -43,7 +43,7 @@ pub(super) struct Line {
     pub unreachable: Notify,
     limits: Limits,
     clock: Arc<dyn Clock>,
-    /// Bounds the connections through one bastion.
+    /// Bounds the connections to workers.
     permits: Option<Arc<Semaphore>>,
     permission: Option<Permission>,
     /// Multiplies every time limit.
@@ -70,6 +70,10 @@ impl Line {
     /// Asks before each command, but for [`PROBE`], which changes nothing.
     pub fn with_permission(self, permission: Option<Permission>) -> Self {
         Self { permission, ..self }
+    }
+
+    pub fn needs_permit(&self) -> bool {
+        self.permits.is_some()
     }
 
     /// The machine's host key, once connected.
@@ -154,7 +158,7 @@ impl Line {
         if let Some(open) = slot.as_ref().filter(|open| open.connection.is_open()) {
             return Ok(open.clone());
         }
-        // The permit of a connection that was lost goes back first, or a bastion's last one would be waited for forever.
+        // The permit of a connection that was lost goes back first, or the last one would be waited for forever.
         *slot = None;
         let permit = self.permit().await;
         let (of_boot, of_agent) = (self.after(BOOT_LIMIT), self.after(AGENT_LIMIT));

@@ -1,5 +1,6 @@
 //! Facts, steps per node, and the SSH that carries them out. [`ssh`] is the only place that names `ssh2`.
 
+mod api;
 mod connection;
 pub mod console;
 pub mod etcd;
@@ -25,6 +26,7 @@ mod short;
 pub mod ssh;
 mod unit;
 
+pub use api::Api;
 pub use connection::Connection;
 pub use etcd::{EtcdWork, Saved, Stage};
 #[cfg(any(test, feature = "stand-ins"))]
@@ -91,6 +93,9 @@ const UNPINNED: &str = "host-key";
 /// The step at which a machine with another key than the pinned one is refused.
 const OTHER_KEY: &str = "pinned-host-key";
 
+/// The step at which an answer is refused for its size.
+const OVERSIZED: &str = "answer";
+
 /// What a drain ends with that has had its time, and left pods.
 const OVERDUE: i32 = 75;
 
@@ -139,6 +144,11 @@ impl NodeError {
     /// Whether the machine ran the command. Otherwise the error says nothing about what runs there.
     pub fn is_answer(&self) -> bool {
         self.exit.is_some()
+    }
+
+    /// The answer was too large, so a smaller question may succeed.
+    pub fn is_oversized(&self) -> bool {
+        self.step == OVERSIZED
     }
 
     /// A drain had all of its time, and pods are left.
@@ -197,10 +207,8 @@ pub trait Nodes: Send + Sync {
     /// Saves or restores a control plane's etcd, one piece of work at a time; the answer is what its script printed.
     async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError>;
 
-    /// Comes before a query that edits the cluster. A guard refuses it here.
-    async fn permit_edit(&self, _slot: &str) -> Result<(), NodeError> {
-        Ok(())
-    }
+    /// The answer is the script's output as it came.
+    async fn write(&self, write: inspect::Write, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError>;
 }
 
 impl std::ops::Deref for dyn Nodes + '_ {

@@ -3,6 +3,7 @@
 mod bastions;
 mod bundles;
 mod control;
+mod lines;
 mod logins;
 mod proxy_command;
 mod questions;
@@ -14,8 +15,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use tokio::sync::{OnceCell, Semaphore};
+use tokio::sync::OnceCell;
 
+use self::lines::Lines;
+pub(super) use self::lines::{DIRECT_WORKERS, INDIRECT_WORKERS};
 use super::console::Watch;
 use super::failure::Failure;
 use super::line::Line;
@@ -24,23 +27,20 @@ use super::ssh::{Address, Known, Limits, SshError, Target, usable};
 use super::{Barred, Consoles, EtcdWork, Events, NodeError, NodeEvent, NodeReader, Nodes, Permission, UNPINNED};
 use crate::clock::{Clock, Ids};
 use crate::cluster::{HostKeys, Role, Ssh, SshAddress};
-use crate::inspect::Query;
+use crate::inspect::{Query, Write};
 use crate::recipe::bundle::Bundle;
 use crate::recipe::kubeadm::Place;
 use crate::recipe::{Fleet, Machine, steps_of};
 use crate::secret::Secret;
 use crate::task::NodeTask;
 
-/// Connections at once through one bastion, for each role: a worker that holds one waits for a control plane's,
-/// so that sharing them could end in a deadlock.
-const THROUGH_BASTION: usize = 8;
 /// Connections to a control plane that is asked on behalf of others: each carries one call at a time, and every join asks for a token, labels
-/// and the Node's state. Through a bastion there is one, so that its permits cannot be used up by those who ask.
+/// and the Node's state. Through a bastion there is one, because its sshd limits the logins that are under way.
 const TO_CONTROL_PLANE: usize = 4;
 /// For an agent to say which keys it has: it may ask its owner first.
 const AGENT_LIMIT: Duration = Duration::from_secs(20);
 
-/// Carries tasks out over SSH. One value serves one run of kubewright; connections are kept between tasks.
+/// Carries tasks out over SSH. One value serves one run of kubewright.
 pub struct SshNodes {
     consoles: Watch,
     pub(super) clock: Arc<dyn Clock>,
@@ -55,14 +55,13 @@ pub struct SshNodes {
     permission: Option<Permission>,
     /// Owner of the nodes' fences.
     pub(super) run: String,
-    lines: Mutex<BTreeMap<(String, usize), Arc<Line>>>,
+    lines: Lines,
     host_keys: Mutex<BTreeMap<String, Vec<String>>>,
     /// Where bastions answer, by public and private address.
     doors: Mutex<BTreeMap<(String, String), Address>>,
     /// For a list of bastions, the index of the one that has answered.
     bastions: Mutex<BTreeMap<Vec<String>, Arc<OnceCell<usize>>>>,
     learning: tokio::sync::Mutex<()>,
-    permits: [Arc<Semaphore>; 3],
     /// Counts the tasks that ask a control plane.
     asked: AtomicUsize,
     /// The instances whose last connection has failed.
@@ -86,12 +85,11 @@ impl SshNodes {
             permission: None,
             openssh: None,
             run,
-            lines: Mutex::default(),
+            lines: Lines::default(),
             host_keys: Mutex::default(),
             doors: Mutex::default(),
             bastions: Mutex::default(),
             learning: tokio::sync::Mutex::default(),
-            permits: std::array::from_fn(|_| Arc::new(Semaphore::new(THROUGH_BASTION))),
             asked: AtomicUsize::new(0),
             unreached: Mutex::default(),
             bundles: Mutex::default(),
@@ -120,16 +118,18 @@ impl SshNodes {
 
     async fn nth_line(&self, fleet: &Fleet, machine: &Machine, events: &Events, nth: usize) -> Result<Arc<Line>, Failure> {
         let place = (machine.instance.clone(), nth);
-        if let Some(line) = locked(&self.lines).get(&place) {
-            return Ok(line.clone());
+        if let Some(line) = self.lines.find(&place) {
+            return Ok(line);
         }
+        let is_worker = !fleet.group_of(machine).is_some_and(|group| group.role.has_static_pods());
+        let build_line = |target: Target| {
+            let permits = is_worker.then(|| self.lines.choose_permits(&target));
+            let line = Line::new(target, self.limits, self.clock.clone(), permits);
+            line.with_permission(self.permission.clone()).slower(fleet.cluster.timeout_factor)
+        };
         if let Some(host) = &machine.host {
             let target = self.host_target(host, &fleet.cluster.ssh).await.map_err(|cause| Failure::at("ssh", cause))?;
-            let line = Line::new(target, self.limits, self.clock.clone(), None).slower(fleet.cluster.timeout_factor);
-            return Ok(locked(&self.lines)
-                .entry(place)
-                .or_insert(Arc::new(line.with_permission(self.permission.clone())))
-                .clone());
+            return Ok(self.lines.share(place, build_line(target)));
         }
         let group = fleet.group_of(machine).ok_or_else(|| Failure::plain(format!("no instance group `{}`", machine.group)))?;
         let bastion = self.choose_bastion(fleet, machine).await;
@@ -145,19 +145,13 @@ impl SshNodes {
             }
             target.through = Some(Box::new(jump));
         }
-        let permits = (bastion.is_some() || !target.fallback.proxy.is_empty()).then(|| match group.role {
-            Role::ControlPlane => self.permits[0].clone(),
-            Role::Etcd => self.permits[2].clone(),
-            Role::Node | Role::Bastion | Role::Runner => self.permits[1].clone(),
-        });
-        let line = Line::new(target, self.limits, self.clock.clone(), permits).with_permission(self.permission.clone());
-        let line = Arc::new(line.slower(fleet.cluster.timeout_factor));
-        if fleet.cluster.ssh.host_keys == HostKeys::TrustOnFirstUse && machine.host_keys.is_empty() {
+        let line = build_line(target);
+        if matches!(line.target.known, Known::FirstUse) {
             let key = line.host_key(&|text| events(NodeEvent::Waiting(text))).await?;
             locked(&self.host_keys).insert(machine.instance.clone(), vec![key.clone()]);
             events(NodeEvent::HostKeys(vec![key]));
         }
-        Ok(locked(&self.lines).entry(place).or_insert(line).clone())
+        Ok(self.lines.share(place, line))
     }
 
     async fn target(
@@ -285,11 +279,6 @@ impl SshNodes {
                 return Box::pin(self.attempt(task, machine, fleet, events)).await;
             }
         };
-        if fleet.cluster.has_indirect_ssh()
-            && let Some(line) = &line
-        {
-            line.close().await;
-        }
         // A new runtime has no images yet, and those of a trial are in another bundle.
         if result.is_ok() && machine.trial.is_some() && matches!(task, NodeTask::Prepare | NodeTask::ChangeRuntime) {
             return Box::pin(self.attempt(NodeTask::FetchTrial, machine, fleet, events)).await;
@@ -306,6 +295,10 @@ impl Nodes for SshNodes {
 
     async fn etcd(&self, work: &EtcdWork, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<Vec<u8>, NodeError> {
         self.work_on_etcd(work, slot, &fleet, &events).await
+    }
+
+    async fn write(&self, write: Write, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        self.answer(&fleet, slot, |machine| questions::script_write(write, machine, &fleet)).await
     }
 
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
@@ -329,14 +322,7 @@ impl NodeReader for SshNodes {
     }
 
     async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
-        let result = match fleet.machines.get(slot) {
-            Some(machine) => self.question(query, machine, &fleet).await,
-            None => Err(Failure::plain(format!("there is no machine in slot {slot}"))),
-        };
-        result.map_err(|failure| {
-            let address = fleet.machines.get(slot).map(|machine| machine.private_address.clone()).unwrap_or_default();
-            NodeError { left: "nothing was changed".into(), ..failure.into_error(NodeTask::Prepare, slot, address, 0) }
-        })
+        self.answer(&fleet, slot, |machine| questions::script_query(query, machine, &fleet)).await
     }
 
     async fn barred(&self, ssh: &Ssh) -> Option<Barred> {
@@ -376,6 +362,9 @@ impl From<SshError> for Failure {
         }
         if let SshError::HostKey { key, .. } = &error {
             return Self { stderr: vec![crate::clean::line(key)], ..Self::at(super::OTHER_KEY, error.to_string()) };
+        }
+        if let SshError::Oversized { .. } = &error {
+            return Self::at(super::OVERSIZED, error.to_string());
         }
         Self { retryable: error.is_retryable(), here: error.is_here(), ..Self::at("ssh", error.to_string()) }
     }

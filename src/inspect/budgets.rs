@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
-
+use super::objects::{Budget, Listing, Metadata, Pod, find_condition};
 use crate::clean::line as clean;
 
 /// Pods of one node that one budget does not let go.
@@ -24,142 +23,84 @@ pub struct Kept {
     pub is_single_replica: bool,
 }
 
-#[derive(Deserialize, Default)]
-#[serde(default)]
-struct List<T> {
-    items: Vec<T>,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(default, rename_all = "camelCase")]
-struct Meta {
-    name: String,
-    namespace: String,
-    labels: BTreeMap<String, String>,
-    annotations: BTreeMap<String, String>,
-    owner_references: Vec<Owner>,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(default)]
-struct Owner {
-    kind: String,
-    name: String,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(default)]
-struct Budget {
-    metadata: Meta,
-    spec: BudgetSpec,
-    status: BudgetStatus,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(default)]
-struct BudgetSpec {
-    selector: Option<serde_json::Value>,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(default, rename_all = "camelCase")]
-struct BudgetStatus {
-    disruptions_allowed: i64,
-    current_healthy: i64,
-    expected_pods: i64,
-    conditions: Vec<Condition>,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(default, rename_all = "camelCase")]
-struct Condition {
-    #[serde(rename = "type")]
-    kind: String,
-    last_transition_time: Option<String>,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(default)]
-struct Pod {
-    metadata: Meta,
-    spec: PodSpec,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(default, rename_all = "camelCase")]
-struct PodSpec {
-    node_name: String,
-}
-
-/// Reads one line with the list of PodDisruptionBudgets, and then any number of lists of pods. Pods of DaemonSets and static
-/// pods are not evicted, so no budget keeps them (kubectl drain).
-pub fn kept(text: &str) -> Result<Vec<Kept>, String> {
-    let (budgets, pods) = text.split_once('\n').ok_or("PodDisruptionBudgets and pods were not listed")?;
-    let budgets: List<Budget> =
-        serde_json::from_str(budgets).map_err(|error| format!("kubectl get poddisruptionbudgets: {error}"))?;
-    let lists: Result<Vec<List<Pod>>, _> = serde_json::Deserializer::from_str(pods).into_iter().collect();
-    let pods =
-        Vec::from_iter(lists.map_err(|error| format!("kubectl get pods: {error}"))?.into_iter().flat_map(|list| list.items));
-    let mut kept: BTreeMap<(String, String), Kept> = BTreeMap::new();
-    for budget in budgets.items.iter().filter(|budget| budget.status.disruptions_allowed <= 0) {
-        let Budget { metadata, spec, status } = budget;
-        let Some(selector) = spec.selector.as_ref().map(super::json::requirements) else { continue };
-        let name = clean(&format!("{}/{}", metadata.namespace, metadata.name));
-        let never = status.expected_pods > 0 && status.current_healthy >= status.expected_pods;
-        let since = status.conditions.iter().find(|condition| condition.kind == "DisruptionAllowed");
-        let since = since.and_then(|condition| condition.last_transition_time.clone());
-        for pod in pods.iter().filter(|pod| pod.metadata.namespace == metadata.namespace) {
-            let owner = pod.metadata.owner_references.first();
-            let stays = owner.is_some_and(|owner| owner.kind == "DaemonSet")
-                || pod.metadata.annotations.contains_key("kubernetes.io/config.mirror");
-            let is_selected = selector.iter().all(|one| one.holds(pod.metadata.labels.get(&one.key)));
-            if stays || pod.spec.node_name.is_empty() || !is_selected {
-                continue;
-            }
-            let owner = owner.map_or_else(|| "no owner".to_owned(), |owner| clean(&format!("{} {}", owner.kind, owner.name)));
-            let node = clean(&pod.spec.node_name);
-            let entry = kept.entry((node.clone(), name.clone())).or_insert_with(|| Kept {
-                node,
-                budget: name.clone(),
-                pods: vec![],
-                is_single_replica: status.expected_pods == 1 && owner.starts_with("ReplicaSet "),
-                owner,
-                since: since.clone(),
-                never,
-            });
-            entry.pods.push(clean(&pod.metadata.name));
+/// For each PodDisruptionBudget that allows no disruption, the listing of the pods that it keeps.
+pub fn list_exhausted_budgets() -> Listing<Listing<Kept>> {
+    Listing::all("/apis/policy/v1/poddisruptionbudgets", |budget: Budget| {
+        if budget.status.disruptions_allowed > 0 {
+            return None;
         }
+        let (path, selector) = (Pod::path_in(&budget.metadata.namespace), budget.spec.selector.as_ref()?.to_string());
+        let pods = Listing::all(path, move |pod| Kept::read(&budget, &pod));
+        Some(pods.with_labels(selector).with_fields("status.phase!=Succeeded"))
+    })
+}
+
+impl Kept {
+    /// Pods of DaemonSets and static pods are not evicted, so no budget keeps them (kubectl drain).
+    fn read(Budget { metadata, status, .. }: &Budget, pod: &Pod) -> Option<Self> {
+        let Metadata { name, annotations, owner_references, .. } = &pod.metadata;
+        let stays = pod.metadata.owner_kind() == "DaemonSet" || annotations.contains_key("kubernetes.io/config.mirror");
+        if stays || pod.spec.node_name.is_empty() {
+            return None;
+        }
+        let since = find_condition(&status.conditions, "DisruptionAllowed").and_then(|allowed| allowed.last_transition_time);
+        Some(Self {
+            node: clean(&pod.spec.node_name),
+            budget: clean(&format!("{}/{}", metadata.namespace, metadata.name)),
+            pods: vec![clean(name)],
+            owner: owner_references
+                .first()
+                .map_or_else(|| "no owner".into(), |owner| clean(&format!("{} {}", owner.kind, owner.name))),
+            since: since.map(|since| since.to_string()),
+            never: status.expected_pods > 0 && status.current_healthy >= status.expected_pods,
+            is_single_replica: status.expected_pods == 1 && pod.metadata.owner_kind() == "ReplicaSet",
+        })
     }
-    Ok(kept.into_values().collect())
+
+    /// Joins the pods that one budget keeps on one Node.
+    pub fn merge(all: impl IntoIterator<Item = Self>) -> Vec<Self> {
+        let mut merged = BTreeMap::<(String, String), Self>::new();
+        for kept in all {
+            let key = (kept.node.clone(), kept.budget.clone());
+            merged.entry(key).and_modify(|first| first.pods.extend(kept.pods.clone())).or_insert(kept);
+        }
+        merged.into_values().collect()
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::inspect::objects::Reading;
 
     #[test]
     fn a_budget_that_allows_nothing_is_named_with_its_pods_their_owner_and_since_when() {
-        let budgets = r#"{"items":[
+        let budgets = r#"{"metadata":{},"items":[
           {"metadata":{"name":"web","namespace":"default"},"spec":{"selector":{"matchLabels":{"app":"web"}}},
            "status":{"disruptionsAllowed":0,"currentHealthy":2,"expectedPods":2,"conditions":[{"type":"DisruptionAllowed","lastTransitionTime":"2026-01-01T00:00:00Z"}]}},
+          {"metadata":{"name":"without-a-selector","namespace":"default"}},
           {"metadata":{"name":"db","namespace":"default"},"spec":{"selector":{"matchExpressions":[{"key":"app","operator":"In","values":["db"]}]}},
            "status":{"disruptionsAllowed":1,"currentHealthy":3,"expectedPods":3}}]}"#;
-        let pods = r#"{"items":[
-          {"metadata":{"name":"web-1","namespace":"default","labels":{"app":"web"},"ownerReferences":[{"kind":"ReplicaSet","name":"web-7d4b9"}]},"spec":{"nodeName":"i-1"}},
-          {"metadata":{"name":"web-2","namespace":"default","labels":{"app":"web"},"ownerReferences":[{"kind":"DaemonSet","name":"web"}]},"spec":{"nodeName":"i-1"}},
-          {"metadata":{"name":"web-3","namespace":"other","labels":{"app":"web"}},"spec":{"nodeName":"i-1"}},
-          {"metadata":{"name":"db-0","namespace":"default","labels":{"app":"db"}},"spec":{"nodeName":"i-1"}}]}"#;
-        let kept = kept(&format!("{}\n{}", budgets.replace('\n', ""), pods.replace('\n', ""))).unwrap();
+        let pods = r#"{"metadata":{},"items":[
+          {"metadata":{"name":"web-1","ownerReferences":[{"kind":"ReplicaSet","name":"web-7d4b9"}]},"spec":{"nodeName":"i-1"}},
+          {"metadata":{"name":"web-2","ownerReferences":[{"kind":"DaemonSet","name":"web"}]},"spec":{"nodeName":"i-1"}},
+          {"metadata":{"name":"web-3"},"spec":{"nodeName":"i-1"}},
+          {"metadata":{"name":"web-4"}}]}"#;
+        let mut exhausted = list_exhausted_budgets();
+        exhausted.take_page(budgets).unwrap();
+        let [kept] = &mut exhausted.items[..] else { panic!("not one budget") };
+        let path = "/api/v1/namespaces/default/pods?labelSelector=app%3Dweb&";
+        assert!(kept.request().to_string().starts_with(path), "{}", kept.request());
+        kept.take_page(pods).unwrap();
         let want = Kept {
             node: "i-1".into(),
             budget: "default/web".into(),
-            pods: vec!["web-1".into()],
+            pods: vec!["web-1".into(), "web-3".into()],
             owner: "ReplicaSet web-7d4b9".into(),
             since: Some("2026-01-01T00:00:00Z".into()),
             never: true,
             is_single_replica: false,
         };
-        assert_eq!(kept, [want]);
-        assert!(super::kept("").is_err() && super::kept("{}\n[").is_err());
+        assert_eq!(Kept::merge(kept.items.clone()), [want]);
     }
 }

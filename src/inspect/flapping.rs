@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 
+use super::objects::{Event, Listing};
 use crate::clean;
 
 const OUTAGES: u64 = 3;
@@ -22,45 +23,47 @@ pub struct Flapping {
     pub since: Timestamp,
 }
 
-struct Event<'a> {
-    reason: &'a str,
-    node: &'a str,
+/// A kubelet's report of its start, or of a change of its Node's readiness.
+pub struct Report {
+    reason: String,
+    node: String,
     count: u64,
     first: Timestamp,
     created: Timestamp,
     last: Timestamp,
 }
 
-/// Reads an answer to [`super::Query::Flapping`]. The keys are the names of Nodes.
-pub fn find_flapping(text: &str) -> BTreeMap<String, Flapping> {
-    let Some(now) = text.lines().find_map(|line| line.strip_prefix("now ")?.parse::<Timestamp>().ok()) else {
-        return BTreeMap::new();
-    };
-    let events = Vec::from_iter(text.lines().filter_map(|line| {
-        let [reason, node, count, first, created, last] = Vec::from_iter(line.split(' '))[..] else { return None };
-        Some(Event {
-            reason,
-            node,
-            count: count.parse().ok()?,
-            first: first.parse().ok()?,
-            created: created.parse().ok()?,
-            last: last.parse().ok()?,
+pub fn list_kubelet_events() -> Listing<Report> {
+    let read = |event: Event| {
+        ["Starting", "NodeReady", "NodeNotReady"].contains(&event.reason.as_str()).then_some(Report {
+            first: event.first_timestamp?,
+            created: event.metadata.creation_timestamp?,
+            last: event.last_timestamp?,
+            count: event.count,
+            node: event.involved_object.name,
+            reason: event.reason,
         })
-    }));
+    };
+    Listing::all("/api/v1/namespaces/default/events", read).with_fields("involvedObject.kind=Node,source=kubelet")
+}
+
+/// The keys are the names of Nodes.
+pub fn find_flapping(reports: &Listing<Report>) -> BTreeMap<String, Flapping> {
+    let (now, events) = (reports.time, &reports.items);
     let mut starts = BTreeMap::<&str, Timestamp>::new();
     for event in events.iter().filter(|event| event.reason == "Starting") {
-        starts.entry(event.node).and_modify(|start| *start = event.last.max(*start)).or_insert(event.last);
+        starts.entry(&event.node).and_modify(|start| *start = event.last.max(*start)).or_insert(event.last);
     }
-    let judge = |event: &Event<'_>| {
-        let start = starts.get(event.node).copied().unwrap_or(Timestamp::MIN);
-        let outages = match event.reason {
+    let judge = |event: &Report| {
+        let start = starts.get(event.node.as_str()).copied().unwrap_or(Timestamp::MIN);
+        let outages = match event.reason.as_str() {
             "NodeNotReady" => event.count.saturating_sub(u64::from(event.first.duration_since(start) < START)),
             // A kubelet that was cut off reports only its return. The first report may be that of its start.
             "NodeReady" => event.count.saturating_sub(1),
             _ => return None,
         };
         let is_current = event.first >= start && now.duration_since(event.last) < CALM && event.last > event.created;
-        (is_current && outages >= OUTAGES).then(|| (clean::line(event.node), Flapping { outages, since: event.created }))
+        (is_current && outages >= OUTAGES).then(|| (clean::line(&event.node), Flapping { outages, since: event.created }))
     };
     let mut found = Vec::from_iter(events.iter().filter_map(judge));
     // Of two Events of one Node, the later one in this order stays.

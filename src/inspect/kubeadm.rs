@@ -216,7 +216,17 @@ impl KubeadmHost {
         serde_json::from_str(self.fact(name)).unwrap_or_default()
     }
 
-    /// `None`: the API did not answer on this host.
+    /// Whether its API server has answered, so that the long lists can be read through it.
+    pub fn reaches_api(&self) -> bool {
+        self.is_control_plane() && self.fact("api_error").is_empty()
+    }
+
+    /// Makes a list known as [`Self::object`].
+    pub fn add_list(&mut self, name: &str, items: &[Value]) {
+        self.facts.insert(name.into(), serde_json::json!({"items": items}).to_string());
+    }
+
+    /// `None`: they were not listed through this host.
     pub fn nodes(&self) -> Option<Vec<Value>> {
         self.object("nodes")["items"].as_array().cloned()
     }

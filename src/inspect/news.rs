@@ -1,19 +1,13 @@
-//! What a control plane tells of the releases in its cluster: one line of JSON for each thing.
+//! The releases that run in a cluster, and the newer ones that its machines have noted on their Nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::Deserialize;
-
+use super::objects::{Listing, Node, Workload};
 use crate::address::UrlParts;
 use crate::clean::line as clean;
 
-/// An answer to [`super::Query::News`].
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct News {
-    /// Its API server did not answer, so nothing is known of Nodes and DaemonSets.
-    pub no_api: bool,
-    /// Its API server does not check the certificates of kubelets.
-    pub self_signed: bool,
     /// Nodes whose machines want a reboot.
     pub reboot: BTreeSet<String>,
     /// By Node, the newer containerd that its package repository has.
@@ -24,32 +18,36 @@ pub struct News {
     pub agents: BTreeMap<String, String>,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "kebab-case")]
-enum Line {
-    NoApi,
-    SelfSigned,
-    Reboot(String),
-    Containerd(String, String),
-    Runtime(String, String),
-    Agent(String, String),
-}
-
 impl News {
-    pub fn parse(text: &str) -> Self {
-        let mut news = Self::default();
-        for line in text.lines().filter_map(|line| serde_json::from_str(line).ok()) {
-            match line {
-                Line::NoApi => news.no_api = true,
-                Line::SelfSigned => news.self_signed = true,
-                Line::Reboot(node) => drop(news.reboot.insert(node)),
-                Line::Containerd(node, version) => drop(news.containerd.insert(node, clean(&version))),
-                Line::Runtime(node, runtime) => drop(news.runtimes.insert(node, runtime)),
-                Line::Agent(name, image) => {
-                    let tag = image.split('@').next().and_then(|image| image.rsplit_once(':'));
-                    news.agents.extend(tag.map(|(_, tag)| (name, clean(tag))));
-                }
+    /// Reads an answer to [`super::Query::News`]: whether that API server does not check the certificates of kubelets.
+    pub fn is_self_signed(text: &str) -> bool {
+        text.lines().any(|line| line == "self-signed")
+    }
+
+    pub fn list_nodes() -> Listing<Node> {
+        Listing::all(Node::PATH, Some)
+    }
+
+    /// The name of each DaemonSet, with the tag of its image.
+    pub fn list_agents() -> Listing<(String, String)> {
+        Listing::all(Workload::PATH_OF_DAEMON_SETS, |set: Workload| {
+            let image = &set.spec.template.spec.containers.first()?.image;
+            Some((set.metadata.name, clean(image.split('@').next()?.rsplit_once(':')?.1)))
+        })
+    }
+
+    pub fn new(nodes: Vec<Node>, agents: Vec<(String, String)>) -> Self {
+        let mut news = Self { agents: agents.into_iter().collect(), ..Self::default() };
+        for node in nodes {
+            let name = &node.metadata.name;
+            if node.metadata.annotations.get("kubewright.io/reboot-wanted").is_some_and(|one| !one.is_empty()) {
+                news.reboot.insert(name.clone());
             }
+            // A kubelet writes this annotation, so it may be any text.
+            if let Some(version) = node.metadata.annotations.get("kubewright.io/newer-containerd").filter(|one| !one.is_empty()) {
+                news.containerd.insert(name.clone(), clean(&version.chars().take(60).collect::<String>()));
+            }
+            news.runtimes.insert(name.clone(), node.status.node_info.container_runtime_version);
         }
         news
     }

@@ -1,6 +1,10 @@
 //! What in a cluster may know only the CA that a rotation retires.
 
+use jiff::Timestamp;
 use serde::Serialize;
+
+use super::objects::{Listing, Metadata, Named, Node, Pod};
+use crate::rolling::workloads::Pod as DrainedPod;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct OldCa {
@@ -13,22 +17,53 @@ pub struct OldCa {
 }
 
 impl OldCa {
-    /// Names get into commands to paste, so other characters than those of names are replaced.
-    pub fn parse(said: &str) -> Self {
-        let plain = |word: &str| word.replace(|c: char| !c.is_ascii_alphanumeric() && !"-./".contains(c), "_");
-        let mut all = Self::default();
+    /// Reads an answer to [`super::Query::OldCa`]. It also returns the time before which an object may know only the old CA.
+    pub fn parse(said: &str) -> (Self, Timestamp) {
+        let (mut old, mut since) = (Self::default(), Timestamp::MAX);
         for line in said.lines() {
             match line.split(' ').collect::<Vec<_>>().as_slice() {
-                ["workload", namespace, name, ..] => all.workloads.push((plain(namespace), plain(name))),
-                ["secret", namespace, name] => all.secrets.push((plain(namespace), plain(name))),
-                ["node", name] => all.nodes.push(plain(name)),
+                ["since", time] => since = time.parse().unwrap_or(since),
+                ["secret", namespace, name] => old.secrets.push((make_plain(namespace), make_plain(name))),
                 _ => {}
             }
         }
-        all
+        (old, since)
+    }
+
+    /// One item for each pod, so a workload may stand there many times.
+    pub fn list_workloads(since: Timestamp) -> Listing<(String, String)> {
+        let read = move |pod: Pod| {
+            let is_old =
+                is_older(&pod.metadata, since) && !pod.metadata.is_terminating() && pod.mounts_config_map("kube-root-ca.crt");
+            is_old.then(|| (make_plain(&pod.metadata.namespace), make_plain(&name_workload(&pod.metadata))))
+        };
+        Listing::all(Pod::PATH, read).with_fields("status.phase!=Succeeded,status.phase!=Failed")
+    }
+
+    pub fn list_nodes(since: Timestamp) -> Listing<String> {
+        let read = move |node: Named| is_older(&node.metadata, since).then(|| make_plain(&node.metadata.name));
+        Listing::all(Node::PATH, read).with_labels("!kubewright.io/slot").only_metadata()
     }
 
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
+}
+
+fn is_older(metadata: &Metadata, time: Timestamp) -> bool {
+    metadata.creation_timestamp.is_none_or(|created| created < time)
+}
+
+fn name_workload(pod: &Metadata) -> String {
+    let Some(owner) = pod.owner_references.first() else { return format!("pod/{}", pod.name) };
+    let hash = pod.labels.get(DrainedPod::TEMPLATE_HASH).filter(|_| owner.kind == "ReplicaSet");
+    match hash.and_then(|hash| owner.name.strip_suffix(&format!("-{hash}"))) {
+        Some(name) => format!("deployment/{name}"),
+        None => format!("{}/{}", owner.kind.to_lowercase(), owner.name),
+    }
+}
+
+/// Names get into commands to paste, so other characters than those of names are replaced.
+fn make_plain(word: &str) -> String {
+    word.replace(|c: char| !c.is_ascii_alphanumeric() && !"-./".contains(c), "_")
 }

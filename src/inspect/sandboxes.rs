@@ -1,10 +1,11 @@
 //! Why pods do not start on a Node that is Ready, from the Events of their sandboxes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 
 use super::SeenPod;
+use super::objects::{Event, Listing, Reading};
 use crate::clean::line as clean;
 
 /// The kubelet records an Event that keeps repeating only every five minutes.
@@ -54,50 +55,73 @@ impl SeenPod {
     }
 }
 
-struct Event<'a> {
+/// The Events of pods whose sandbox could not be created, and of those that have one and pull an image.
+pub struct SandboxEvents {
+    failed: Listing<Report>,
+    pulling: Listing<Report>,
+}
+
+struct Report {
+    /// Its namespace and its name.
+    pod: (String, String),
     time: Timestamp,
-    node: &'a str,
-    message: &'a str,
+    node: String,
+    message: String,
 }
 
-/// The newest Event of each pod with this reason, by namespace and name.
-fn read_events<'a>(text: &'a str, reason: &str) -> BTreeMap<(&'a str, &'a str), Event<'a>> {
-    let mut events = Vec::from_iter(text.lines().filter_map(|line| {
-        let [own, time, node, namespace, pod, message] = Vec::from_iter(line.splitn(6, ' '))[..] else { return None };
-        let event = Event { time: time.parse().ok().filter(|_| own == reason)?, node, message };
-        Some(((namespace, pod), event))
-    }));
-    events.sort_by_key(|(_, event)| event.time);
-    let mut newest = BTreeMap::new();
-    newest.extend(events);
-    newest
+impl SandboxEvents {
+    /// Only the Events of those pods that are being created are kept.
+    pub fn about(pods: &[SeenPod]) -> Self {
+        let list = |reason: &str| {
+            let created = pods.iter().filter(|pod| pod.is_being_created());
+            let wanted: BTreeSet<_> = created.map(|pod| (pod.namespace.clone(), pod.name.clone())).collect();
+            let read = move |event: Event| {
+                let pod = (event.involved_object.namespace, event.involved_object.name);
+                wanted.contains(&pod).then_some(Report {
+                    pod,
+                    time: event.last_timestamp?,
+                    node: event.source.host,
+                    message: event.message,
+                })
+            };
+            Listing::all("/api/v1/events", read).with_fields(format!("reason={reason}"))
+        };
+        Self { failed: list("FailedCreatePodSandBox"), pulling: list("Pulling") }
+    }
+
+    pub fn readings(&mut self) -> Vec<&mut dyn Reading> {
+        vec![&mut self.failed, &mut self.pulling]
+    }
+
+    /// Returns one failure for each Node that has any.
+    pub fn find_failures(&self, pods: &[SeenPod]) -> Vec<SandboxFailure> {
+        let (now, failed, pulling) = (self.failed.time, keep_newest(&self.failed.items), keep_newest(&self.pulling.items));
+        let mut failures = Vec::from_iter(pods.iter().filter_map(|pod| {
+            let key = (pod.namespace.clone(), pod.name.clone());
+            let event = failed.get(&key).filter(|event| event.node == pod.node && now.duration_since(event.time) < RECENT)?;
+            // The first pods of every new Node fail until its pod network runs. One that pulls its image has got past that.
+            pulling.get(&key).is_none_or(|pull| pull.time < event.time).then(|| explain(pod, &event.message))
+        }));
+        failures.sort_by(|one, other| (&one.node, one.culprit).cmp(&(&other.node, other.culprit)));
+        failures.dedup_by(|later, first| later.node == first.node);
+        failures
+    }
 }
 
-/// Reads an answer to [`super::Query::Sandboxes`], and returns one failure for each Node that has any.
-pub fn find_sandbox_failures(text: &str, pods: &[SeenPod]) -> Vec<SandboxFailure> {
-    let Some(now) = text.lines().find_map(|line| line.strip_prefix("now ")?.parse::<Timestamp>().ok()) else { return vec![] };
-    let (failed, pulling) = (read_events(text, "FailedCreatePodSandBox"), read_events(text, "Pulling"));
-    let mut failures = Vec::from_iter(pods.iter().filter(|pod| pod.is_being_created()).filter_map(|pod| {
-        let key = (pod.namespace.as_str(), pod.name.as_str());
-        let event = failed.get(&key).filter(|event| event.node == pod.node && now.duration_since(event.time) < RECENT)?;
-        // The first pods of every new Node fail until its pod network runs. One that pulls its image has got past that.
-        pulling.get(&key).is_none_or(|pull| pull.time < event.time).then(|| explain(pod, event.message))
-    }));
-    failures.sort_by(|one, other| (&one.node, one.culprit).cmp(&(&other.node, other.culprit)));
-    failures.dedup_by(|later, first| later.node == first.node);
-    failures
+/// The newest report of each pod.
+fn keep_newest(reports: &[Report]) -> BTreeMap<&(String, String), &Report> {
+    let mut sorted = Vec::from_iter(reports);
+    sorted.sort_by_key(|report| report.time);
+    sorted.into_iter().map(|report| (&report.pod, report)).collect()
 }
 
-fn explain(pod: &SeenPod, quoted: &str) -> SandboxFailure {
-    let message = serde_json::from_str::<String>(quoted).unwrap_or_else(|_| quoted.to_owned());
+fn explain(pod: &SeenPod, message: &str) -> SandboxFailure {
     let lower = message.to_lowercase();
     let (culprit, cause) =
         SIGNS.iter().find(|(words, ..)| lower.contains(words)).map_or((Culprit::Unknown, ""), |sign| (sign.1, sign.2));
     // Each layer puts its own words in front.
-    let end = ["failed (add): ", " desc = "]
-        .iter()
-        .find_map(|before| message.rsplit_once(*before))
-        .map_or(message.as_str(), |(_, end)| end);
+    let end =
+        ["failed (add): ", " desc = "].iter().find_map(|before| message.rsplit_once(*before)).map_or(message, |(_, end)| end);
     let why = if cause.is_empty() { clean(end) } else { format!("{cause} ({})", clean(end)) };
     SandboxFailure { node: pod.node.clone(), namespace: pod.namespace.clone(), pod: pod.name.clone(), culprit, why }
 }

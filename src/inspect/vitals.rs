@@ -1,10 +1,11 @@
-//! What a control plane sees beside nodes and pods: etcd's members, add-ons, certificate requests, clocks, DNS. One script's answer;
-//! whatever is not understood is unknown, never wrong.
+//! What a control plane sees beside nodes and pods: etcd's members, add-ons, certificate requests, clocks, DNS.
+//! Whatever is not understood is unknown, never wrong.
 
 use jiff::Timestamp;
 use serde::Serialize;
 
 use super::etcdctl::{self, Member};
+use super::objects::{self, Listing, Reading, SigningRequest, Workload};
 use super::{EtcdStatus, Space};
 
 use crate::clean::line as clean;
@@ -74,51 +75,82 @@ pub struct Dns {
     pub error: String,
 }
 
+/// The part of [`Vitals`] that the API has.
+pub struct VitalLists {
+    /// Each with its last renewal.
+    leases: Listing<(String, Timestamp)>,
+    leaders: Vec<(&'static str, Listing<Timestamp>)>,
+    daemon_sets: Listing<AddOn>,
+    deployments: Listing<AddOn>,
+    pending: Listing<Request>,
+}
+
+impl VitalLists {
+    /// `text` is an answer to [`super::Query::Vitals`].
+    pub fn beside(text: &str) -> Self {
+        // Without an election, nobody renews the Lease.
+        let is_elected = |component: &&str| !text.lines().any(|line| line.strip_prefix("unelected ") == Some(component));
+        let leaders = Leader::COMPONENTS.into_iter().filter(is_elected).map(|component| {
+            let path = format!("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{component}");
+            (component, Listing::one(path, |lease: objects::Lease| lease.spec.renew_time))
+        });
+        Self {
+            leases: Listing::all(objects::Lease::PATH_OF_NODES, |lease: objects::Lease| {
+                Some((clean(&lease.metadata.name), lease.spec.renew_time?))
+            }),
+            leaders: leaders.collect(),
+            daemon_sets: Listing::all(Workload::PATH_OF_DAEMON_SETS, |set: Workload| {
+                Some(AddOn::new("DaemonSet", &set, set.status.desired_number_scheduled, set.status.number_ready))
+            }),
+            deployments: Listing::all(Workload::PATH_OF_DEPLOYMENTS, |one: Workload| {
+                Some(AddOn::new("Deployment", &one, one.spec.replicas.unwrap_or_default(), one.status.ready_replicas))
+            }),
+            pending: Listing::all("/apis/certificates.k8s.io/v1/certificatesigningrequests", |one: SigningRequest| {
+                one.status
+                    .conditions
+                    .is_empty()
+                    .then(|| Request { name: clean(&one.metadata.name), user: clean(&one.spec.username) })
+            }),
+        }
+    }
+
+    pub fn readings(&mut self) -> Vec<&mut dyn Reading> {
+        let mut all: Vec<&mut dyn Reading> =
+            vec![&mut self.leases, &mut self.daemon_sets, &mut self.deployments, &mut self.pending];
+        all.extend(self.leaders.iter_mut().map(|(_, lease)| lease as &mut dyn Reading));
+        all
+    }
+}
+
+impl AddOn {
+    fn new(kind: &str, Workload { metadata, .. }: &Workload, wanted: u32, ready: u32) -> Self {
+        let (namespace, name) = (clean(&metadata.namespace), clean(&metadata.name));
+        Self { kind: kind.into(), namespace, name, wanted: wanted.into(), ready: ready.into() }
+    }
+}
+
 impl Vitals {
+    /// Reads an answer to [`super::Query::Vitals`], which has etcd and DNS.
     pub fn parse(text: &str) -> Self {
-        let of = |name: &'static str| text.lines().filter_map(move |line| line.strip_prefix(name)?.strip_prefix(' '));
-        let asked = text.lines().any(|line| line == "asked");
-        let addons: Option<Vec<AddOn>> = of("addon").filter(|line| !line.trim().is_empty()).map(addon).collect();
-        let clock = of("clock").next().and_then(|clock| clock.trim().parse::<f64>().ok());
-        let read_lease = |line: &str| {
-            let (name, renewed) = line.trim().split_once(' ')?;
-            let renewed: Timestamp = renewed.parse().ok()?;
-            Some((clean(name), clock? - renewed.as_duration().as_secs_f64()))
-        };
-        let leases = of("lease").filter_map(read_lease).map(|(node, age)| Lease { node, age });
-        let leaders = of("leader").filter_map(read_lease).filter_map(|(name, age)| {
-            Some(Leader { component: Leader::COMPONENTS.into_iter().find(|component| *component == name)?, age })
-        });
-        // A request that was decided on has a condition: a third word.
-        let pending = of("csr").filter_map(|line| match line.split_whitespace().collect::<Vec<_>>().as_slice() {
-            [name, user] => Some(Request { name: clean(name), user: clean(user) }),
-            _ => None,
-        });
         let status = EtcdStatus::parse(&[(String::new(), text.to_owned())], &Default::default());
         Self {
             etcd: etcdctl::members(text),
             etcd_space: status.answers.then(|| status.space()),
-            addons: addons.filter(|_| asked),
-            pending: pending.collect(),
-            leases: leases.collect(),
-            leaders: leaders.collect(),
-            dns: of("dns").next().and_then(dns),
+            dns: text.lines().find_map(|line| line.strip_prefix("dns ")).and_then(dns),
+            ..Self::default()
         }
     }
-}
 
-fn addon(line: &str) -> Option<AddOn> {
-    let [kind @ ("DaemonSet" | "Deployment"), namespace, name, wanted, ready] = line.split('/').collect::<Vec<_>>()[..] else {
-        return None;
-    };
-    let number = |text: &str| if text.is_empty() { Some(0) } else { text.parse().ok() };
-    Some(AddOn {
-        kind: kind.into(),
-        namespace: clean(namespace),
-        name: clean(name),
-        wanted: number(wanted)?,
-        ready: number(ready)?,
-    })
+    pub fn add_objects(&mut self, VitalLists { leases, leaders, daemon_sets, deployments, pending }: VitalLists) {
+        let measure_age = |now: Timestamp, renewed: Timestamp| now.duration_since(renewed).as_secs_f64();
+        self.leases =
+            leases.items.into_iter().map(|(node, renewed)| Lease { node, age: measure_age(leases.time, renewed) }).collect();
+        for (component, lease) in leaders {
+            self.leaders.extend(lease.items.iter().map(|renewed| Leader { component, age: measure_age(lease.time, *renewed) }));
+        }
+        self.addons = Some([daemon_sets.items, deployments.items].concat());
+        self.pending = pending.items;
+    }
 }
 
 /// `ADDRESS BYTE...`: the first bytes of a DNS message in decimal.
@@ -145,10 +177,7 @@ fn dns(line: &str) -> Option<Dns> {
 mod tests {
     use super::*;
 
-    const WELL: &str = "clock 1795275388.5\n\
-        lease i-1 2026-11-21T15:36:20.427512Z\nlease i-2 2026-11-21T15:46:28.5Z\n\
-        asked\naddon DaemonSet/kube-system/kube-proxy/2/2\naddon Deployment/kube-system/coredns/2/\n\
-        csr csr-a system:node:i-1 Approved\ncsr csr-b system:node:i-2 \n\
+    const WELL: &str = "\
         members {\"members\":[{\"ID\":18026286808084205168,\"name\":\"i-1\",\"peerURLs\":[\"https://10.0.0.4:2380\"],\"clientURLs\":[\"https://10.0.0.4:2379\"]},\
         {\"ID\":7,\"peerURLs\":[\"https://10.0.0.5:2380\"],\"isLearner\":true},{\"ID\":8,\"name\":\"i-3\",\"clientURLs\":[\"https://10.0.0.6:2379\"]}]}\n\
         health [{\"endpoint\":\"https://10.0.0.4:2379\",\"health\":true,\"took\":\"3ms\"},{\"endpoint\":\"https://10.0.0.6:2379\",\"health\":false,\"took\":\"5s\",\"error\":\"context \\u001b[1mdeadline exceeded\"}]\n\
@@ -161,26 +190,40 @@ mod tests {
         assert_eq!((etcd[0].id.as_str(), etcd[0].address.as_str(), etcd[0].healthy), ("fa2a3c58372b4e70", "10.0.0.4", true));
         assert!(etcd[1].learner && !etcd[1].healthy && etcd[1].error == "it has never started" && etcd[1].address == "10.0.0.5");
         assert!(!etcd[2].healthy && etcd[2].error == "context deadline exceeded", "{etcd:?}");
-        let addons = vitals.addons.unwrap();
-        assert_eq!((addons[0].name.as_str(), addons[0].wanted, addons[0].ready), ("kube-proxy", 2, 2));
-        assert_eq!((addons[1].wanted, addons[1].ready), (2, 0));
-        assert_eq!(vitals.pending, [Request { name: "csr-b".into(), user: "system:node:i-2".into() }]);
-        assert!((vitals.leases[0].age - 8.07).abs() < 0.1 && (vitals.leases[1].age + 600.0).abs() < 0.1, "{:?}", vitals.leases);
         assert_eq!(vitals.dns.unwrap(), Dns { server: "10.96.0.10".into(), answered: true, error: String::new() });
     }
 
     #[test]
+    fn the_objects_of_the_api_are_read() {
+        let mut lists = VitalLists::beside("unelected kube-scheduler\n");
+        let pages = [
+            r#"[{"metadata":{"name":"i-1"},"spec":{"renewTime":"2026-11-21T15:36:20.5Z"}},{"metadata":{"name":"i-2"},"spec":{"renewTime":"2026-11-21T15:46:28.5Z"}}]"#,
+            r#"[{"metadata":{"name":"kube-proxy"},"status":{"desiredNumberScheduled":2,"numberReady":2}}]"#,
+            r#"[{"metadata":{"name":"coredns"},"spec":{"replicas":2}}]"#,
+            r#"[{"metadata":{"name":"csr-a"},"status":{"conditions":[{"type":"Approved"}]}},{"metadata":{"name":"csr-b"},"spec":{"username":"system:node:i-2"}}]"#,
+        ];
+        let bodies = pages.map(|items| format!(r#"{{"metadata":{{}},"items":{items}}}"#));
+        let leader = r#"{"spec":{"renewTime":"2026-11-21T15:36:27.5Z"}}"#.to_owned();
+        assert_eq!(lists.readings().len(), 5);
+        for (reading, body) in lists.readings().into_iter().zip(bodies.into_iter().chain([leader])) {
+            reading.begin("2026-11-21T15:36:28.5Z".parse().unwrap());
+            reading.take_page(&body).unwrap();
+        }
+        let mut vitals = Vitals::default();
+        vitals.add_objects(lists);
+        let addons = vitals.addons.unwrap();
+        assert_eq!((addons[0].name.as_str(), addons[0].wanted, addons[0].ready), ("kube-proxy", 2, 2));
+        assert_eq!((addons[1].wanted, addons[1].ready), (2, 0));
+        assert_eq!(vitals.pending, [Request { name: "csr-b".into(), user: "system:node:i-2".into() }]);
+        assert_eq!([vitals.leases[0].age, vitals.leases[1].age], [8.0, -600.0]);
+        assert_eq!(vitals.leaders, [Leader { component: "kube-controller-manager", age: 1.0 }]);
+    }
+
+    #[test]
     fn what_is_not_understood_is_unknown() {
-        for text in [
-            "",
-            "nonsense",
-            "members {}\nhealth []\nclock x\nlease i-1 yesterday\ncsr \ndns\n",
-            "asked\naddon i-1 Ready control-plane v1.34.2 10.0.0.4\n",
-        ] {
+        for text in ["", "nonsense", "members {}\nhealth []\ndns\n"] {
             assert_eq!(Vitals::parse(text), Vitals::default(), "{text}");
         }
-        assert_eq!(Vitals::parse("asked\naddon \n").addons, Some(vec![]), "asked, and there is none");
-        assert_eq!(Vitals::parse("addon DaemonSet/a/b/1/1\n").addons, None, "cut off");
     }
 
     #[test]

@@ -13,7 +13,6 @@ mod kubelet;
 mod labels;
 mod limits;
 mod network;
-mod node_affinity;
 mod notes;
 mod objects;
 mod pod_patch;
@@ -31,7 +30,6 @@ use crate::inspect::kubeadm::{API_SERVER, KubeadmHost, items, text};
 pub use comparison::compare_with_spec;
 pub use description::{Options, SILENT_API, describe};
 pub use limits::list_limits;
-pub use node_affinity::list_misplaced_pods;
 pub use refusals::{list_refusals, list_unloadable};
 
 #[derive(Clone)]

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use crate::cluster::NodeLabels;
 use crate::desired::ResourceId;
 use crate::health::Mark;
-use crate::inspect::{self, LocalVolume, Query};
+use crate::inspect::{self, LocalVolume, VolumeLists};
 use crate::observed::{Installed, Instance, Observed};
 use crate::recorded::State;
 use crate::run::Env;
-use crate::run::control_plane::{ask, ask_through, connect};
+use crate::run::control_plane::{connect, list, open_api};
 
 /// What every plan asks the cluster. It does not wait long.
 #[derive(Default)]
@@ -30,8 +30,8 @@ pub(crate) async fn look_inside(env: &Env, state: &State, observed: Option<&Obse
     if installed.unchecked_objects.is_some() && live.fleet.ready_control_planes.iter().all(is_unchecked) {
         return Inside { node_labels: None, installed };
     }
-    let labels = Box::pin(ask_through(env, &live, observed, Query::NodeLabels, 5)).await;
-    Inside { node_labels: labels.ok().and_then(|text| inspect::node_labels(&text)), installed }
+    let labels = async { open_api(&live, observed, 5).await.ok()?.list(inspect::list_node_labels()).await.ok() };
+    Inside { node_labels: Box::pin(labels).await.map(|labels| NodeLabels(labels.into_iter().collect())), installed }
 }
 
 /// Whether every recorded machine runs at its recorded addresses. Then answers from before the account was read still hold.
@@ -48,7 +48,7 @@ pub(crate) async fn spare_marked(env: &Env, state: &State, observed: &mut Observ
     if state.stopped.is_some() || !state.has_run() || !observed.instances.iter().any(is_lost) {
         return None;
     }
-    let nodes = match ask(env, state, Some(observed), Query::Nodes, 30).await.and_then(|json| inspect::nodes(&json)) {
+    let nodes = match list(env, state, Some(observed), inspect::list_nodes(), 30).await {
         Ok(nodes) => nodes,
         Err(why) => return Some(format!("the Nodes of dead machines could not be checked for a cordon or skip-repair: {why}")),
     };
@@ -66,5 +66,8 @@ pub(crate) async fn spare_marked(env: &Env, state: &State, observed: &mut Observ
 
 /// The error says why they are not known.
 pub(crate) async fn list_local_volumes(env: &Env, state: &State, observed: &Observed) -> Result<Vec<LocalVolume>, String> {
-    inspect::local_volumes(&ask(env, state, Some(observed), Query::Volumes, 60).await?)
+    let api = open_api(&connect(env, state, Some(observed)).await?, Some(observed), 60).await?;
+    let mut lists = VolumeLists::default();
+    api.read(lists.readings()).await.map_err(|error| error.cause)?;
+    Ok(lists.find_local())
 }

@@ -12,33 +12,31 @@ use crate::cloud::{CloudReader, Scope};
 use crate::cluster::Platform;
 use crate::desired::ResourceId;
 use crate::desired::machines::node_name;
-use crate::inspect::installed::{Objects, Symptoms, judge_files, judge_objects};
+use crate::digest::sha256;
+use crate::inspect::installed::{Objects, SymptomLists, Symptoms, judge_files, judge_objects};
+use crate::inspect::objects::{Listing, Node};
 use crate::inspect::{Look, Query};
 use crate::observed::{Alteration, Damage, Effect, Installed, Observed, Subject};
 use crate::recipe::Machine;
 use crate::recorded::{NodePhase, State};
 use crate::run::Env;
 
-/// Every plan waits for the first answers, also where SSH reaches no machine.
+/// For each machine. Every plan waits so long, also where SSH reaches no machine.
 const PATIENCE: Duration = Duration::from_secs(5);
+/// So many times the machines that are asked at once must stay silent in a row, before the others are left out.
+const SILENT_ROUNDS: usize = 3;
 
 /// Without `observed`, all recorded machines are taken to run.
 pub(crate) async fn compare(env: &Env, state: &State, live: &Connection, observed: Option<&Observed>) -> Installed {
     let mut installed = Installed::default();
     let mut machines =
         Vec::from_iter(list_comparable(state, live).filter(|machine| observed.is_none_or(|seen| runs(seen, machine))));
-    // In a large cluster the time may not suffice for all.
-    machines.sort_by_key(|machine| !live.fleet.group_of(machine).is_some_and(|group| group.role.has_static_pods()));
+    machines.sort_by_key(|machine| !has_static_pods(live, machine));
     let mut answers = ask_briefly(env, state, live, &machines).await;
     let planes = Vec::from_iter(live.fleet.ready_control_planes.iter().filter(|slot| matches!(answers.get(*slot), Some(Ok(_)))));
     if !planes.is_empty() {
         match compare_objects(env, state, live, &planes).await {
-            Ok((objects, alterations)) => {
-                let skipped = machines.iter().filter(|machine| !answers.contains_key(&machine.slot));
-                let unready = Vec::from_iter(skipped.filter(|machine| objects.is_node_unready(&machine.node)).copied());
-                answers.extend(ask_briefly(env, state, live, &unready).await);
-                installed.alterations = alterations;
-            }
+            Ok(alterations) => installed.alterations = alterations,
             Err(why) => installed.unchecked_objects = Some(why),
         }
     } else if machines.iter().any(|machine| live.fleet.ready_control_planes.contains(&machine.slot)) {
@@ -46,7 +44,7 @@ pub(crate) async fn compare(env: &Env, state: &State, live: &Connection, observe
     }
     let mut touched = vec![];
     for machine in machines {
-        match answers.remove(&machine.slot).unwrap_or_else(|| Err("no answer came in time".into())) {
+        match answers.remove(&machine.slot).unwrap_or_else(|| Err("it was left out, because so many others were silent".into())) {
             Ok(paths) => touched.extend((!paths.trim().is_empty()).then_some(machine)),
             Err(why) => drop(installed.unchecked_machines.insert(machine.slot.clone(), why)),
         }
@@ -88,25 +86,34 @@ fn runs(observed: &Observed, machine: &Machine) -> bool {
     !is_dead_host && observed.instances.iter().any(|instance| instance.id == machine.instance && instance.runs())
 }
 
-/// By slot, the answers that have come in time.
+fn has_static_pods(live: &Connection, machine: &Machine) -> bool {
+    live.fleet.group_of(machine).is_some_and(|group| group.role.has_static_pods())
+}
+
+/// The answers by slot. Machines are missing only if none has answered for a while, as behind a firewall that lets nobody in.
 async fn ask_briefly(
     env: &Env,
     state: &State,
     live: &Connection,
     machines: &[&Machine],
 ) -> BTreeMap<String, Result<String, String>> {
-    let mut answers = BTreeMap::new();
-    let questions = machines.iter().map(async |machine| (machine.slot.clone(), live.query(Query::Touched, &machine.slot).await));
-    let mut questions = futures::stream::iter(Vec::from_iter(questions)).buffer_unordered(env.node_limit.max(1));
-    let collect = async {
-        while let Some(answer) = questions.next().await {
-            answers.extend([answer]);
+    // The order differs each time, so that a silent zone hides no other, and the next plan asks other machines first.
+    let (mut machines, now) = (machines.to_vec(), env.clock.now());
+    machines.sort_by_cached_key(|machine| (!has_static_pods(live, machine), sha256(format!("{now} {}", machine.slot))));
+    let questions = machines.iter().map(async |machine| {
+        tokio::select! {
+            biased;
+            answer = live.query(Query::Touched, &machine.slot) => (machine.slot.clone(), Some(answer)),
+            () = env.clock.wait(PATIENCE * state.model.timeout_factor) => (machine.slot.clone(), None),
         }
-    };
-    tokio::select! {
-        biased;
-        () = collect => {}
-        () = env.clock.wait(PATIENCE * state.model.timeout_factor) => {}
+    });
+    let mut questions = futures::stream::iter(Vec::from_iter(questions)).buffer_unordered(live.width());
+    let (mut answers, mut silent) = (BTreeMap::new(), 0);
+    while silent < SILENT_ROUNDS * live.width()
+        && let Some((slot, answer)) = questions.next().await
+    {
+        silent = if answer.is_some() { 0 } else { silent + 1 };
+        answers.insert(slot, answer.unwrap_or_else(|| Err("no answer came in time".into())));
     }
     answers
 }
@@ -122,12 +129,7 @@ pub(crate) async fn compare_files(live: &Connection, machine: &Machine) -> Resul
     Ok(alterations)
 }
 
-async fn compare_objects(
-    env: &Env,
-    state: &State,
-    live: &Connection,
-    planes: &[&String],
-) -> Result<(Objects, Vec<Alteration>), String> {
+async fn compare_objects(env: &Env, state: &State, live: &Connection, planes: &[&String]) -> Result<Vec<Alteration>, String> {
     let mut answer = Err(String::new());
     for slot in planes {
         answer = live.query(Query::OwnedObjects, slot).await.map(|text| (slot, text));
@@ -141,17 +143,21 @@ async fn compare_objects(
     let addons = BTreeSet::from_iter(
         wanted.into_iter().filter(|(name, digest)| state.addons.get(name) == Some(digest)).map(|(name, _)| name),
     );
-    let objects = Objects::parse(&text, &state.model, &addons).ok_or("their list is incomplete")?;
+    let api = live.api_through([slot]);
+    let nodes = api.list(Listing::all(Node::PATH, Some)).await.map_err(|error| error.cause)?;
+    let objects = Objects::parse(&text, &nodes, &state.model, &addons).ok_or("their list is incomplete")?;
     let symptoms = match objects.list_suspect_namespaces() {
         Some(namespaces) => {
-            Symptoms::parse(&live.query(Query::Symptoms(namespaces), slot).await?).ok_or("their pods were not listed")?
+            let mut lists = SymptomLists::of(&namespaces);
+            api.read(lists.readings()).await.map_err(|error| error.cause)?;
+            Symptoms::parse(&live.query(Query::Symptoms, slot).await?, lists)
         }
         None => Symptoms::default(),
     };
     let cloud = env.cloud_of(state).await.map_err(|error| error.to_string())?;
     let mut alterations = find_stale_nodes(cloud.as_ref(), state, &objects).await?;
     alterations.extend(judge_objects(&objects, &symptoms, &state.model, state.was_adopted));
-    Ok((objects, alterations))
+    Ok(alterations)
 }
 
 /// Nodes of instances that are gone, and that the state no longer knows. Whether a host is gone, only its owner can tell.

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use futures::StreamExt;
 
 use super::hosts::{AT_ONCE, with_keys};
+use serde_json::Value;
+
 use crate::bootstrap::{Connection, NodeError};
 use crate::clean;
 use crate::cloud::none::NoAccount;
@@ -14,6 +16,7 @@ use crate::cluster::{Cluster, Host, SshServer};
 use crate::diagnostic::Diagnostic;
 use crate::inspect::Query;
 use crate::inspect::kubeadm::KubeadmHost;
+use crate::inspect::objects::{Listing, Node};
 use crate::kubeadm::{KubeadmCluster, list_refusals};
 use crate::pki::Pki;
 use crate::recipe::{Fleet, Machine};
@@ -125,12 +128,28 @@ async fn ask_hosts(env: &Env, spec: &Cluster, hosts: Vec<Host>) -> Result<Vec<An
         ready_control_planes: vec![],
         etcd_machines: vec![],
     });
-    let live = Connection { nodes: env.nodes(Arc::new(NoAccount)), fleet };
+    let live = Connection { nodes: env.nodes(Arc::new(NoAccount)), fleet, clock: Arc::clone(&env.clock) };
     let asked = futures::stream::iter(hosts).map(async |host| {
-        let answer = live.ask(Query::Kubeadm, &host.name).await;
-        (host, answer.map(|text| KubeadmHost::parse(&text)))
+        let answer = read_host(&live, &host.name).await;
+        (host, answer)
     });
     Ok(asked.buffered(AT_ONCE).collect().await)
+}
+
+async fn read_host(live: &Connection, name: &str) -> Result<KubeadmHost, NodeError> {
+    let mut read = KubeadmHost::parse(&live.ask(Query::Kubeadm, name).await?);
+    if read.reaches_api() {
+        // The images are most of a Node.
+        let mut nodes = Listing::all(Node::PATH, |mut node: Value| {
+            node.pointer_mut("/status/images").map(Value::take);
+            Some(node)
+        });
+        let mut csi_nodes = Listing::<Value>::all("/apis/storage.k8s.io/v1/csinodes", Some);
+        live.api_through([name]).read(vec![&mut nodes, &mut csi_nodes]).await?;
+        read.add_list("nodes", &nodes.items);
+        read.add_list("csi-nodes", &csi_nodes.items);
+    }
+    Ok(read)
 }
 
 fn explain_failure(subject: &str, host: &Host, error: &NodeError) -> Diagnostic {

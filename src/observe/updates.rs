@@ -22,8 +22,17 @@ const FIRST_CILIUM_FOR_LINUX_7_2: &str = "1.19.8";
 /// Machines that a sentence names.
 const NAMED: usize = 3;
 
+/// What the control plane has told.
+#[derive(Default)]
+pub(crate) struct Answers {
+    /// Of each machine that has answered [`Query::News`].
+    texts: Vec<String>,
+    /// `None`: no API server has answered.
+    news: Option<News>,
+}
+
 /// What the control-plane nodes answer at their recorded addresses, while the account is read.
-pub(crate) async fn ask_early(env: &Env, state: &State) -> Option<Vec<String>> {
+pub(crate) async fn ask_early(env: &Env, state: &State) -> Option<Answers> {
     // A stopped instance has given its public address back.
     if !state.has_run() || state.stopped.is_some() {
         return None;
@@ -37,7 +46,7 @@ pub(crate) async fn describe(
     cluster: &Cluster,
     state: &State,
     observed: &Observed,
-    early: Option<Vec<String>>,
+    early: Option<Answers>,
 ) -> Vec<String> {
     if !state.has_run() {
         return vec![];
@@ -46,17 +55,17 @@ pub(crate) async fn describe(
         Some(answers) if super::api::runs_as_recorded(state, observed) => answers,
         Some(_) | None => ask(env, state, observed, PATIENCE).await.unwrap_or_default(),
     };
-    if answers.is_empty() {
+    if answers.texts.is_empty() {
         return vec!["No control-plane node reported certificates and newer releases.".into()];
     }
-    let first = answers.iter().flat_map(|text| certificates(text)).map(|(_, until)| until).min();
+    let first = answers.texts.iter().flat_map(|text| certificates(text)).map(|(_, until)| until).min();
     let first = first.map(|until| match until > env.clock.now() {
         true => format!("Certificates of the control-plane nodes are valid until {}.", until.strftime("%F")),
         false => {
             format!("Certificates expired on {}; `{}` renews them.", until.strftime("%F"), Suggest::CertsRenew.of(&cluster.name))
         }
     });
-    let news = read(&answers).unwrap_or_default();
+    let news = answers.news.unwrap_or_default();
     first.into_iter().chain(machines(&news, state)).chain(network(&news, cluster)).collect()
 }
 
@@ -66,7 +75,7 @@ pub(crate) async fn outdated(
     state: &State,
     observed: &Observed,
 ) -> Result<BTreeMap<String, Vec<String>>, OperationError> {
-    let news = read(&ask(env, state, observed, 12 * PATIENCE).await?).ok_or_else(|| {
+    let news = ask(env, state, observed, 12 * PATIENCE).await?.news.ok_or_else(|| {
         let name = &state.cluster;
         OperationError::Failed(format!(
             "no control-plane node reports which machines are outdated; `{}` says why",
@@ -78,21 +87,21 @@ pub(crate) async fn outdated(
 }
 
 /// The answers of the control planes, then of etcd's own machines, that give one in time.
-async fn ask(env: &Env, state: &State, observed: &Observed, patience: Duration) -> Result<Vec<String>, OperationError> {
-    let Some(pki) = stored_pki(&env.store(&state.cluster)?).await? else { return Ok(vec![]) };
+async fn ask(env: &Env, state: &State, observed: &Observed, patience: Duration) -> Result<Answers, OperationError> {
+    let Some(pki) = stored_pki(&env.store(&state.cluster)?).await? else { return Ok(Answers::default()) };
     let inputs = NodeInputs { cluster: state.model.clone(), pki, in_place: false };
     let live = env.reach(env.cloud_of(state).await?, state, &inputs, &observed.instances);
     let each = live.fleet.ready_control_planes.iter().chain(&live.fleet.etcd_machines).map(async |slot| {
         tokio::select! {
-            said = live.ask(Query::News, slot) => said.ok(),
+            said = live.ask(Query::News, slot) => said.ok().map(|text| (slot, text)),
             () = env.clock.wait(patience) => None,
         }
     });
-    Ok(futures::future::join_all(each).await.into_iter().flatten().collect())
-}
-
-fn read(answers: &[String]) -> Option<News> {
-    answers.iter().map(|text| News::parse(text)).find(|news| !news.no_api)
+    let (slots, texts): (Vec<&String>, _) = futures::future::join_all(each).await.into_iter().flatten().unzip();
+    let planes: Vec<&String> = slots.into_iter().filter(|slot| live.fleet.ready_control_planes.contains(slot)).collect();
+    let (mut nodes, mut agents) = (News::list_nodes(), News::list_agents());
+    let is_read = live.api_through(planes).with_patience(patience).read(vec![&mut nodes, &mut agents]).await.is_ok();
+    Ok(Answers { texts, news: is_read.then(|| News::new(nodes.items, agents.items)) })
 }
 
 /// Why a machine is outdated.
@@ -132,7 +141,7 @@ fn machines(news: &News, state: &State) -> Vec<String> {
 
 /// The release of the pod network that runs; `None`: no control-plane node told.
 pub(crate) async fn ask_network_release(env: &Env, state: &State) -> Option<String> {
-    find_agents(&read(&ask_early(env, state).await?).unwrap_or_default(), state.model.network.cni).cloned()
+    find_agents(&ask_early(env, state).await?.news?, state.model.network.cni).cloned()
 }
 
 fn find_agents(news: &News, cni: Cni) -> Option<&String> {

@@ -23,7 +23,7 @@ fn run(step: &str, mut values: Value, kept: bool, takes: u32) -> Ran {
     // Time goes on only while a drain runs.
     let stub = format!(
         "{}DIR={place}\necho 1000 >$DIR/now\ndate() {{ cat $DIR/now; }}\n\
-         kube() {{ printf '%s\\n' \"$*\" >>$DIR/asked; case \"$*\" in drain*eviction=false*) echo {} >$DIR/now; return {} ;; esac; }}\n",
+         kube() {{ printf '%s\\n' \"$*\" >>$DIR/asked; case \"$*\" in *'-o name') echo node/i-2 ;; drain*eviction=false*) echo {} >$DIR/now; return {} ;; esac; }}\n",
         prelude(),
         1000 + takes,
         i32::from(kept)
@@ -78,7 +78,7 @@ fn the_pods_of_a_machine_that_is_gone_or_goes_are_deleted_after_its_node_and_an_
             let folder = tempfile::tempdir().unwrap();
             std::fs::create_dir(folder.path().join("run")).unwrap();
             let stub = format!(
-                "{}DIR={}\nkube() {{ printf '%s\\n' \"$*\" >>$DIR/asked; case \"$*\" in *pods*) return {fails} ;; esac; }}\n",
+                "{}DIR={}\nkube() {{ printf '%s\\n' \"$*\" >>$DIR/asked; case \"$*\" in *'-o name') echo node/i-2 ;; *pods*) return {fails} ;; esac; }}\n",
                 prelude(),
                 folder.path().display()
             );
@@ -189,5 +189,18 @@ fn an_eviction_that_an_admission_rule_denies_is_retried_and_no_other_error_is() 
         );
         let (_, said) = super::scripts_tests::run(&[], 1, &script);
         assert!(said.contains(output), "{error}: {said}");
+    }
+}
+
+#[test]
+fn only_the_api_server_can_say_that_a_node_is_gone() {
+    let values =
+        json!({"node": "i-2", "timeout": 9, "forced": 9, "force": "false", "excluded": "", "detached": 0, "verb": "cordon"});
+    for step in ["drain", "evict", "cordon"] {
+        for (kubectl, is_gone) in [("true", true), ("echo 'sh: kubectl: not found' >&2; return 127", false)] {
+            let body = crate::recipe::steps::body(step, values.clone()).unwrap();
+            let script = format!("{}set -eu\nkube() {{ {kubectl}; }}\n{body}\nmain\n", prelude());
+            assert_eq!(Command::new("/bin/sh").args(["-c", &script]).output().unwrap().status.success(), is_gone, "{step}");
+        }
     }
 }

@@ -7,7 +7,7 @@ use super::kubeadm::Place;
 use crate::inspect::workloads::RECEIPTS;
 use crate::rolling::workloads::{Edit, Mark, Pod};
 
-/// The script of [`crate::inspect::Query::Edit`]. `slot` is the machine that [`Edit::Cordon`] is about.
+/// The script of [`crate::inspect::Write::Edit`]. `slot` is the machine that [`Edit::Cordon`] is about.
 pub(crate) fn render_edits(fleet: &Fleet, slot: &str, edits: &[Edit]) -> Result<String, String> {
     let calls = edits.iter().map(describe_call).collect::<Result<Vec<_>, _>>()?;
     let values = json!({"calls": calls, "receipts": RECEIPTS});

@@ -78,14 +78,14 @@ pub(crate) fn query_objects(cluster: &Cluster) -> Result<String, String> {
 }
 
 /// The script of [`crate::inspect::Query::Symptoms`].
-pub(crate) fn query_symptoms(place: Place<'_>, namespaces: &[String]) -> Result<String, String> {
+pub(crate) fn query_symptoms(place: Place<'_>) -> Result<String, String> {
     let accounts =
         list_system_objects(place.cluster).into_iter().filter(|object| object.kind == "ServiceAccount").map(|account| {
             let user = format!("system:serviceaccount:{}:{}", account.namespace, account.name);
             let resource = if account.owner.as_str() == OwnedPart::POD_NETWORK { "nodes" } else { "services" };
             json!({"owner": account.owner.as_str(), "user": user, "resource": resource})
         });
-    body("symptoms", add_workspace_values(place, json!({"namespaces": namespaces, "accounts": Vec::from_iter(accounts)}))?)
+    body("symptoms", add_workspace_values(place, json!({"accounts": Vec::from_iter(accounts)}))?)
 }
 
 pub(super) fn restore_files(list: &mut List, place: Place<'_>) -> Result<(), String> {

@@ -219,23 +219,31 @@ fn a_mirror_with_the_path_of_a_project_is_asked_at_that_path() {
 }
 
 #[test]
+fn without_curl_only_the_reason_of_a_status_says_that_an_object_is_gone() {
+    let requests = json!({"requests": [{"path": "/a", "accept": ""}, {"path": "/b", "accept": ""}]});
+    let script = super::template::render("queries/api-objects.sh.j2", requests).unwrap();
+    let script = script.replace("gzip -1", "cat").replace("/etc/kubernetes", "/nonexistent");
+    for (error, status) in [
+        ("Error from server (NotFound): pods \"a\" not found", Some(404)),
+        ("Error from server (Expired): too old", Some(410)),
+        ("Error from server (Forbidden): role \"a\" not found", None),
+        ("error: context was not found", None),
+    ] {
+        let kubectl = format!("case $* in *=/a) echo '{error}' >&2; exit 1 ;; esac; echo '{{}}'");
+        let (has_passed, answer) = run(&[("kubectl", &kubectl)], 1, &script);
+        assert_eq!(has_passed, status.is_some(), "{answer}");
+        let replies =
+            crate::inspect::objects::Replies::parse(&answer, 2).ok().map(|all| [all.replies[0].status, all.replies[1].status]);
+        assert_eq!(replies, status.map(|status| [status, 200]), "{answer}");
+    }
+}
+
+#[test]
 fn admission_is_unknown_if_daemon_sets_cannot_be_listed() {
     let script = super::template::render("queries/refusals.sh.j2", json!({})).unwrap() + "main";
     for code in [0, 1] {
         let kubectl = format!("case $* in *daemonsets*) exit {code} ;; esac");
         assert_eq!(run(&[("kubectl", &kubectl)], 1, &script).0, code == 0);
-    }
-}
-
-#[test]
-fn a_list_that_fails_is_named_and_hides_no_other() {
-    let script = super::template::render("queries/stuck.sh.j2", json!({})).unwrap();
-    for (failing, unlisted) in [("nothing", vec![]), ("apiservices", vec!["APIServices"]), ("pods", vec!["Terminating objects"])]
-    {
-        let kubectl = format!("case $* in *{failing}*) exit 1 ;; esac");
-        let ran = run(&[("kubectl", &kubectl)], 1, &script);
-        assert!(ran.0);
-        assert_eq!(crate::inspect::Stuck::parse(&ran.1).unlisted, unlisted);
     }
 }
 

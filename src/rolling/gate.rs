@@ -98,7 +98,7 @@ pub(super) fn node_is_ready(view: &View, machine: &Machine, patience: Time) -> O
         Health::NotReady(_) if machine.unhealthy_before && view.force && !is_returning => return None,
         Health::NotReady(why) if machine.unhealthy_before && !view.is_in_place() => (0, why.as_str()),
         Health::NotReady(why) => (patience, why.as_str()),
-        Health::Unknown => (patience, "its state is unknown"),
+        Health::Unknown => (patience, view.explain_unknown()),
     };
     let until = machine.since + patience;
     Some(if view.now < until {

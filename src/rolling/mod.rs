@@ -55,6 +55,7 @@ pub fn next_step(view: &View) -> Decision {
             let machines = view.machines.iter().filter(|machine| !view.is_of_etcd(machine)).cloned().collect();
             of_nodes(&View {
                 machines,
+                unlisted: view.unlisted.clone(),
                 members: Some(vec![]),
                 etcd: None,
                 groups: view.groups.clone(),

@@ -319,7 +319,7 @@ impl<'a> Crew<'a> {
                 let patience = if self.view.is_due(machine) { PATIENCE } else { READY };
                 let why = match &machine.health {
                     Health::NotReady(why) => why.as_str(),
-                    Health::Unknown | Health::Ready => "its state is unknown",
+                    Health::Unknown | Health::Ready => self.view.explain_unknown(),
                 };
                 (machine, machine.since + patience, why)
             })

@@ -18,6 +18,8 @@ pub struct View {
     pub machines: Vec<Machine>,
     /// Members of etcd; `None`: nobody could be asked.
     pub members: Option<Vec<Member>>,
+    /// Why the Nodes and the PodDisruptionBudgets could not be listed, although an API server is ready.
+    pub unlisted: Option<String>,
     /// When etcd last listed its members.
     pub members_listed: Time,
     /// Instance before whose replacement the last etcd snapshot was taken.
@@ -201,6 +203,11 @@ pub struct Member {
 }
 
 impl View {
+    /// What is said of a machine whose health is not known.
+    pub(super) fn explain_unknown(&self) -> &str {
+        self.unlisted.as_deref().unwrap_or("its state is unknown")
+    }
+
     /// Whether control-plane nodes are changed in place and come back, instead of being replaced.
     pub fn is_in_place(&self) -> bool {
         self.to.is_some() || self.refreshes

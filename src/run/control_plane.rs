@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use crate::apply::NodeInputs;
-use crate::bootstrap::Connection;
+use crate::bootstrap::{Api, Connection};
 use crate::cluster::Role;
 use crate::desired::Slot;
 use crate::desired::machines::node_name;
 use crate::diagnostic::Diagnostic;
+use crate::inspect::objects::Listing;
 use crate::inspect::{self, Query};
 use crate::observed::Observed;
 use crate::pki::NodeKeys;
@@ -34,33 +35,48 @@ pub(crate) async fn ask(
     query: Query,
     seconds: u64,
 ) -> Result<String, String> {
-    ask_through(env, &connect(env, state, observed).await?, observed, query, seconds).await
+    let live = connect(env, state, observed).await?;
+    let slots = list_running(&live, observed);
+    tokio::select! {
+        biased;
+        answer = live.ask_fastest(query, &slots) => answer.ok_or("no control-plane node runs")?.map_err(|error| error.cause),
+        () = env.clock.wait(stretch(&live, seconds)) => Err("no control-plane node answered in time".into()),
+    }
 }
 
-/// The same over a connection that exists.
-pub(crate) async fn ask_through(
+/// The API, through the running control-plane node that answers first. Each call may take so many seconds.
+pub(crate) async fn open_api(live: &Connection, observed: Option<&Observed>, seconds: u64) -> Result<Api, String> {
+    let api = live.api_through(list_running(live, observed)).with_patience(stretch(live, seconds));
+    api.prefer_fastest().await.map_err(|error| error.cause)
+}
+
+/// One list of that API.
+pub(crate) async fn list<T: Send + Sync + 'static>(
     env: &Env,
-    live: &Connection,
+    state: &State,
     observed: Option<&Observed>,
-    query: Query,
+    listing: Listing<T>,
     seconds: u64,
-) -> Result<String, String> {
+) -> Result<Vec<T>, String> {
+    let api = open_api(&connect(env, state, observed).await?, observed, seconds).await?;
+    api.list(listing).await.map_err(|error| error.cause)
+}
+
+fn list_running<'a>(live: &'a Connection, observed: Option<&Observed>) -> Vec<&'a String> {
     let instances = observed.map(|seen| &seen.instances);
     let planes = live.fleet.ready_control_planes.iter().filter_map(|slot| live.fleet.machines.get(slot));
     let running =
         planes.filter(|machine| instances.is_none_or(|all| all.iter().any(|one| one.id == machine.instance && one.runs())));
-    let slots = Vec::from_iter(running.map(|machine| &machine.slot));
-    let patience = Duration::from_secs(seconds * u64::from(live.fleet.cluster.timeout_factor));
-    tokio::select! {
-        biased;
-        answer = live.ask_fastest(query, &slots) => answer.ok_or("no control-plane node runs")?.map_err(|error| error.cause),
-        () = env.clock.wait(patience) => Err("no control-plane node answered in time".into()),
-    }
+    running.map(|machine| &machine.slot).collect()
+}
+
+fn stretch(live: &Connection, seconds: u64) -> Duration {
+    Duration::from_secs(seconds * u64::from(live.fleet.cluster.timeout_factor))
 }
 
 /// Whether every control-plane node is known to have the registered version, so that a new worker is not newer than an API server.
 pub(crate) async fn has_registered_version(env: &Env, state: &State, observed: Option<&Observed>) -> bool {
-    let Ok(seen) = ask(env, state, observed, Query::Nodes, 20).await.and_then(|json| inspect::nodes(&json)) else { return false };
+    let Ok(seen) = list(env, state, observed, inspect::list_nodes(), 20).await else { return false };
     let mut planes = state.nodes.iter().filter(|(slot, _)| Slot::role(slot, &state.model) == Some(Role::ControlPlane));
     planes.all(|(_, node)| {
         let kubelet =

@@ -101,7 +101,8 @@ impl Env {
 
     /// The recorded machines, at the addresses that these instances have now.
     pub fn reach(&self, cloud: Arc<dyn Cloud>, state: &State, inputs: &NodeInputs, instances: &[Instance]) -> Connection {
-        Connection { nodes: self.nodes(cloud), fleet: Arc::new(fleet_of(state, inputs, &addresses(state, instances))) }
+        let fleet = Arc::new(fleet_of(state, inputs, &addresses(state, instances)));
+        Connection { nodes: self.nodes(cloud), fleet, clock: Arc::clone(&self.clock) }
     }
 
     /// The recorded hosts, which need no account.

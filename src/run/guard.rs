@@ -12,6 +12,7 @@ use futures::future::BoxFuture;
 use crate::bootstrap::{EtcdWork, Events, NodeError, NodeReader, Nodes, Permission, Refusal};
 use crate::change::{Change, Changed};
 use crate::cloud::{Cloud, CloudError, CloudReader, ErrorClass, calls};
+use crate::inspect::Write;
 use crate::recipe::Fleet;
 use crate::store::{Hold, StoreError};
 use crate::task::NodeTask;
@@ -111,9 +112,9 @@ impl Nodes for GuardedNodes {
         self.nodes.etcd(work, slot, fleet, events).await
     }
 
-    async fn permit_edit(&self, slot: &str) -> Result<(), NodeError> {
+    async fn write(&self, write: Write, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
         self.hold.confirm().await.map_err(|error| untouched(slot, &error))?;
-        self.nodes.permit_edit(slot).await
+        self.nodes.write(write, slot, fleet).await
     }
 }
 

@@ -9,7 +9,7 @@ use crate::bootstrap::NodeError;
 use crate::cloud::Scope;
 use crate::cluster::Platform;
 use crate::desired::{Slot, tags};
-use crate::inspect::Query;
+use crate::inspect::{Query, Write};
 use crate::observed::{Observed, SecurityGroup};
 use crate::plan::found::Found;
 use crate::recorded::State;
@@ -146,7 +146,10 @@ impl Env {
         (env.here.bundle, env.here.insists) = (None, false);
         env.locate(&store, Some(&mut state), None).await?;
         let inputs = NodeInputs { cluster: state.with_leaving(&state.model), pki, in_place: true };
-        let query = Query::Stamp(new.map(Stamp::to_string));
-        Ok(self.reach_hosts(&state, &inputs).ask_many(query, slots, STAMPED_HOSTS).await)
+        let live = self.reach_hosts(&state, &inputs);
+        let Some(new) = new else { return Ok(live.ask_many(Query::Stamp, slots, STAMPED_HOSTS).await) };
+        let writes: Vec<_> = slots.iter().map(|slot| live.write(Write::Stamp(new.to_string()), slot)).collect();
+        let answers = futures::future::join_all(writes).await;
+        Ok(slots.into_iter().zip(answers).collect())
     }
 }

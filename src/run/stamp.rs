@@ -15,6 +15,7 @@ use crate::change::{Change, Ref};
 use crate::cloud::{Cloud, CloudError, ErrorClass};
 use crate::cluster::{Platform, Role};
 use crate::desired::{ResourceId, tags};
+use crate::inspect::Write;
 use crate::recipe::Fleet;
 use crate::recorded::State;
 use crate::run::guard::GuardedNodes;
@@ -172,8 +173,8 @@ impl Nodes for StampedNodes {
         self.nodes.etcd(work, slot, fleet, events).await
     }
 
-    async fn permit_edit(&self, slot: &str) -> Result<(), NodeError> {
+    async fn write(&self, write: Write, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
         self.stamper.stamp_before_change().await;
-        self.nodes.permit_edit(slot).await
+        self.nodes.write(write, slot, fleet).await
     }
 }

@@ -47,7 +47,7 @@ const ASKS: [&str; 17] = [
 ];
 
 /// Pipelines that lose the exit code of such a program, and why an empty output does no harm there.
-const HARMLESS: [(&str, &str, &str); 24] = [
+const HARMLESS: [(&str, &str, &str); 23] = [
     ("dump.sh.j2", "timeout 10", "the error is part of the archive"),
     ("ctr.sh.j2", "sandboxes ls", "the tasks are listed again, and that listing must succeed"),
     ("addons.sh.j2", "create configmap", "the apply fails without input"),
@@ -70,7 +70,6 @@ const HARMLESS: [(&str, &str, &str); 24] = [
     ("restore-files.sh.j2", "crictl ps", "the component returns after its back-off"),
     ("probes.sh.j2", "phase=Pending", "it only explains a failure"),
     ("vitals.sh.j2", "here ", "an empty line reads as unknown"),
-    ("vitals.sh.j2", "kube ", "nothing is reported of what is not listed"),
     ("deprecated.sh.j2", "echo failed", "the failure is a line of its own"),
 ];
 

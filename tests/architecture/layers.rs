@@ -236,7 +236,14 @@ fn only_the_planner_writes_the_plan_of_an_update() {
 fn machines_are_asked_only_through_a_connection() {
     let outside = sources("src").into_iter().filter(|source| !source.is_in(&["src/bootstrap"]));
     let asks = |source: Source| Vec::from_iter(positions(&source.shipped, "nodes.ask(").map(|at| source.place(at)));
-    none(outside.flat_map(asks).collect(), "ask through `Connection`, which has the guards permit an edit first");
+    none(outside.flat_map(asks).collect(), "ask through `Connection`");
+}
+
+#[test]
+fn only_one_module_makes_requests_to_the_api() {
+    let others = sources("src").into_iter().filter(|source| !source.is_in(&["src/bootstrap/api.rs"]));
+    let asks = |source: Source| Vec::from_iter(positions(&source.shipped, "ask(Query::Objects").map(|at| source.place(at)));
+    none(others.flat_map(asks).collect(), "read through `Api`, which asks in pages and judges the status");
 }
 
 #[test]

@@ -193,7 +193,7 @@ async fn a_question_does_not_wait_for_a_machine_to_show_its_host_keys() {
     let clock = Arc::new(VirtualClock::new());
     let nodes = SshNodes::new(Arc::new(Console(None)), clock.clone(), Arc::new(RandomIds)).with_limits(limits());
     let begun = clock.now();
-    let error = nodes.ask(Query::Nodes, "cp-1", fleet(&site.spec, &site.pki, &[site.machine()], &[])).await.unwrap_err();
+    let error = nodes.ask(Query::Readyz, "cp-1", fleet(&site.spec, &site.pki, &[site.machine()], &[])).await.unwrap_err();
     assert!(error.cause.contains("host keys are not known"), "{error:?}");
     let waited = clock.now().duration_since(begun).as_secs();
     assert!(waited < 60, "{waited} s");

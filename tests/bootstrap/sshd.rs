@@ -126,16 +126,22 @@ impl Sshd {
         self.signal_connections("-STOP");
     }
 
+    /// The processes that serve open connections.
+    pub fn list_connections(&self) -> Vec<String> {
+        list_children(&self.child.id().to_string())
+    }
+
     fn signal_connections(&self, signal: &str) {
-        let children = |parent: &str| {
-            let found = Command::new("pgrep").args(["-P", parent, "sshd"]).output().unwrap().stdout;
-            String::from_utf8_lossy(&found).lines().map(str::to_owned).collect::<Vec<_>>()
-        };
         // For a user other than root, a child of the child holds the connection.
-        for child in children(&self.child.id().to_string()) {
-            Command::new("kill").arg(signal).args(children(&child)).arg(child).stderr(Stdio::null()).status().unwrap();
+        for child in self.list_connections() {
+            Command::new("kill").arg(signal).args(list_children(&child)).arg(child).stderr(Stdio::null()).status().unwrap();
         }
     }
+}
+
+fn list_children(parent: &str) -> Vec<String> {
+    let found = Command::new("pgrep").args(["-P", parent, "sshd"]).output().unwrap().stdout;
+    String::from_utf8_lossy(&found).lines().map(str::to_owned).collect()
 }
 
 impl Drop for Sshd {

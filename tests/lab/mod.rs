@@ -19,6 +19,7 @@ mod component_metrics;
 pub mod containerd;
 mod crash;
 mod credentials;
+mod crowd;
 mod daily;
 mod dead;
 pub mod debian;
@@ -102,6 +103,7 @@ const TESTS: &[(&str, Test)] = &[
     ("slow::a_private_cluster_is_reached_through_its_bastion_alone", private::private),
     ("dual_stack_instances_of_a_private_cluster_are_not_reached_over_ipv6", dual_stack_access::in_private_subnets),
     ("slow::a_cluster_from_flags_is_reached_by_ssh_logs_and_proxy_through_its_bastion", daily::private),
+    ("slow::every_command_ends_with_twelve_workers_behind_a_bastion", crowd::every_command_ends),
     ("slow::a_tenant_of_a_vpc_has_roles_and_balancers_and_leaves_no_trace", tenant::leaves_no_trace),
     ("hosts_are_refused_taken_and_given_back_as_they_were", hosts::are_refused_taken_and_given_back),
     ("hosts_get_the_upstream_containerd_and_their_own_back", containerd::with_stand_ins),

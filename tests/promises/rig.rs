@@ -263,6 +263,10 @@ impl Nodes for GatedNodes {
         self.inner.reader()
     }
 
+    async fn write(&self, write: kubewright::inspect::Write, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        self.inner.write(write, slot, fleet).await
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         if let Some(machine) = fleet.machines.get(slot)
             && task == NodeTask::Prepare

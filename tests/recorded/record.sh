@@ -78,7 +78,6 @@ record_api() {
   # No controller runs, which would bind them.
   kube patch pv data topolvm ebs by-label scratch ephemeral --subresource=status -p '{"status":{"phase":"Bound"}}'
   kube get nodes,persistentvolumes,persistentvolumeclaims,storageclasses -A -o json | tr -d ' \n' >volumes.txt
-  ask node-labels >node-labels.txt
   for case in dead-webhook dead-webhook-for-users policy policy-for-users; do record_refusals $case; done
   kube delete clusterrolebinding system:controller:daemon-set-controller
   sleep 4

@@ -60,9 +60,11 @@ async fn an_adopted_cluster_is_an_ordinary_one_after_its_first_update() {
         let _ = world.enter(early).await.expect(5).says(&["its first update is not finished"]);
     }
 
-    world.nodes.inner.answer(Query::NodeLabels, "planes.h1", Ok("h1 {}\nh4 {}\nh5 {}\nlisted\n"));
+    for node in ["h1", "h4", "h5"] {
+        world.nodes.inner.patch_node(node, serde_json::json!({"metadata": {"labels": null}}));
+    }
     let _ = world.enter("update --yes").await.expect(0).says(&changes).silent_about("NotReady");
-    world.nodes.inner.answer(Query::NodeLabels, "planes.h1", Ok(""));
+    world.nodes.inner.forget_answers();
     let tasks = tasks_since(&world, 3);
     assert_eq!(tasks[..3], [NodeTask::Migrate; 3]);
     assert!(tasks[3..].iter().all(|task| [NodeTask::Configure, NodeTask::Label, NodeTask::Maintain].contains(task)), "{tasks:?}");
@@ -169,7 +171,9 @@ async fn hardening_waits_for_kubelets_and_for_privileged_pods() {
     assert_eq!(tasks_since(&world, start), [[NodeTask::SignKubelet; 2], [NodeTask::Configure; 2]].concat());
     let _ = world.enter("update --detailed-exitcode").await.expect(0);
 
-    world.nodes.inner.answer(Query::Admitted, "planes.h1", Ok("namespace storage\nservice shop/web\n"));
+    world.nodes.inner.answer(Query::Admitted, "planes.h1", Ok("namespace storage\n"));
+    let service = serde_json::json!({"metadata": {"namespace": "shop", "name": "web"}, "spec": {"externalIPs": ["192.0.2.1"]}});
+    world.nodes.inner.show("services", [service]);
     let _ = world.enter("update --set hardening.pod_security=true --yes").await.expect(5).says(&["label namespace storage"]);
     let _ = world.enter("update --set hardening.deny_external_ips=true").await.expect(0).says(&["shop/web"]);
 }
@@ -210,7 +214,7 @@ async fn validate_names_the_step_at_which_a_new_service_fails() {
         ("tls failed x509", false, "the TLS handshake fails: x509"),
         ("create failed exceeded quota", true, "it is unknown whether a new Service answers: exceeded quota"),
     ] {
-        world.nodes.inner.answer(Query::NewService, "planes.h1", Ok(answer));
+        world.nodes.inner.answer_new_service(answer);
         assert_eq!(world.enter("validate").await.says(&[words]).code == 0, works);
     }
 }
@@ -254,7 +258,7 @@ async fn what_would_stop_the_first_update_stops_the_adoption() {
     let full = r#"health [{"endpoint":"https://10.1.0.1:2379","health":false,"error":"Active Alarm(s): NOSPACE"}]"#;
     let pod = r#"{"metadata": {"namespace": "a", "name": "b"}, "spec": {"nodeName": "h4", "nodeSelector": {"c": "d"}}, "status": {"phase": "Running"}}"#;
     for (query, answer, words) in [
-        (Query::Pods, format!("{{\"items\": [{pod}]}}"), "lacks their labels: a/b"),
+        (Query::Objects(vec![]), pod.to_owned(), "lacks their labels: a/b"),
         (Query::Differences, "obstacle\tswap is on\tturn it off\n".into(), "host planes.h1: swap is on"),
         (Query::Etcd, members(&[member("h1", "http://localhost:2380")]), "member update 7 --peer-urls https://10.1.0.1:2380"),
         (Query::Etcd, members(&[own(), member("gone", "https://10.1.0.9:2380")]), "belongs to no control-plane node"),
@@ -262,7 +266,10 @@ async fn what_would_stop_the_first_update_stops_the_adoption() {
         (Query::Refusals, "refused kube-system kube-proxy failed calling webhook \"policy\"\n".into(), "failed calling webhook"),
     ] {
         let (world, adopt) = install();
-        world.nodes.inner.answer(query, "planes.h1", Ok(&answer));
+        match query {
+            Query::Objects(_) => world.nodes.inner.show("pods", [answer.parse().unwrap()]),
+            query => world.nodes.inner.answer(query, "planes.h1", Ok(&answer)),
+        }
         for flag in ["", " --yes"] {
             let _ = world.enter(&format!("{adopt}{flag}")).await.expect(5).says(&[words]);
         }
@@ -274,7 +281,6 @@ async fn what_would_stop_the_first_update_stops_the_adoption() {
 async fn a_check_without_an_answer_is_reported_as_unknown() {
     for (query, answer, subject) in [
         (Query::Etcd, Err("timed out"), "members"),
-        (Query::Pods, Err("timed out"), "pods"),
         (Query::Refusals, Err("timed out"), "admission"),
         (Query::Refusals, Ok(include_str!("../recorded/refusals-rbac.txt")), "admission"),
     ] {
@@ -282,6 +288,9 @@ async fn a_check_without_an_answer_is_reported_as_unknown() {
         world.nodes.inner.answer(query, "planes.h1", answer);
         let _ = world.enter(&adopt).await.expect(0).says(&[&format!("{subject} could not be"), "unknown"]);
     }
+    let (world, adopt) = install();
+    world.nodes.inner.hide("pods", "timed out");
+    let _ = world.enter(&adopt).await.expect(0).says(&["pods could not be", "unknown", "timed out"]);
 }
 
 #[tokio::test(start_paused = true)]

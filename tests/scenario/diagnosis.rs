@@ -4,6 +4,7 @@ use kubewright::bootstrap::KubeletFault;
 use kubewright::inspect::Query;
 use serde_json::{Value, json};
 
+use crate::support::recorded::show_table;
 use crate::support::world::*;
 
 const PLANES: [&str; 3] = ["control-plane-us-east-1a-1", "control-plane-us-east-1b-1", "control-plane-us-east-1c-1"];
@@ -29,8 +30,8 @@ fn show_sandboxes(world: &World, events: &str, reason: &str) {
         "metadata": {"namespace": words[3], "name": words[4]}, "spec": {"nodeName": node},
         "status": {"phase": "Pending", "containerStatuses": [{"ready": false, "state": {"waiting": {"reason": reason}}}]},
     });
-    world.nodes.inner.answer(Query::Pods, PLANES[0], Ok(&json!({"items": [pod]}).to_string()));
-    world.nodes.inner.answer(Query::Sandboxes, PLANES[0], Ok(&events.replace(words[2], &node)));
+    world.nodes.inner.show("pods", [pod]);
+    show_table(&world.nodes.inner, &events.replace(words[2], &node));
 }
 
 #[tokio::test(start_paused = true)]
@@ -56,7 +57,7 @@ async fn a_ready_node_that_starts_no_pods_fails_the_validation_but_one_pod_s_own
         show_sandboxes(&world, &events, reason);
         let _ = world.enter("validate").await.expect(0).silent_about("describe pod");
     }
-    world.nodes.inner.answer(Query::Sandboxes, PLANES[0], Err("timed out"));
+    world.nodes.inner.hide("events", "timed out");
     let _ = world.enter("validate").await.expect(0).says(&["the start of pods could not be checked"]);
 }
 
@@ -81,8 +82,10 @@ async fn a_webhook_comes_before_a_dead_node_only_if_it_stops_all_kubelets() {
     {
         let world = World::of(SMALL).await;
         let (plane, worker) = (world.instance(PLANES[0]), world.instance(WORKERS[0]));
-        let leases = format!("clock 100\nlease {plane} {renewed}\nlease {worker} 1970-01-01T00:00:00Z\n");
-        world.nodes.inner.answer(Query::Vitals, PLANES[0], Ok(&leases));
+        let build_lease =
+            |(name, renewed)| json!({"metadata": {"namespace": "kube-node-lease", "name": name}, "spec": {"renewTime": renewed}});
+        world.nodes.inner.show("leases", [(plane, renewed), (worker, "1970-01-01T00:00:00Z")].map(build_lease));
+        world.nodes.inner.set_api_time(jiff::Timestamp::from_second(100).unwrap());
         world.nodes.inner.answer(Query::Refusals, PLANES[0], Ok(include_str!("../recorded/refusals-dead-webhook.txt")));
         world.nodes.inner.answer(Query::Look, WORKERS[0], Ok("fact kubelet inactive\n"));
         assert_has(&list_problems(&world).await[0]["what"], first);
@@ -129,7 +132,7 @@ async fn repair_takes_no_silent_witness_for_one_that_reaches_the_api_and_asks_a_
         }
         json!({"metadata": {"name": node.instance}, "status": {"conditions": [{"type": "Ready", "status": ready}]}})
     }));
-    world.nodes.inner.answer(Query::Nodes, PLANES[0], Ok(&json!({"items": nodes}).to_string()));
+    world.nodes.inner.show("nodes", nodes);
     let _ = world.enter("repair --after 0s --yes").await.expect(5).says(&["whether the Ready workers do could not be checked"]);
 }
 
@@ -138,7 +141,7 @@ fn show_flapping(world: &World, edit: impl Fn(String) -> String) {
     let recorded = include_str!("../recorded/flapping.txt");
     let node = recorded.lines().find_map(|line| line.strip_prefix("NodeNotReady ")?.split(' ').next()).unwrap();
     let events = recorded.replace(node, &world.instance(WORKERS[0])).replace("2027-", "2025-");
-    PLANES.iter().for_each(|plane| world.nodes.inner.answer(Query::Flapping, plane, Ok(&edit(events.clone()))));
+    show_table(&world.nodes.inner, &edit(events));
 }
 
 #[tokio::test(start_paused = true)]
@@ -162,7 +165,7 @@ async fn repair_does_not_wait_anew_for_each_outage_of_a_node_that_flaps() {
             json!({"type": "Ready", "status": if slot == WORKERS[0] { "False" } else { "True" }, "lastTransitionTime": now});
         json!({"metadata": {"name": node.instance}, "status": {"conditions": [ready]}})
     }));
-    world.nodes.inner.answer(Query::Nodes, PLANES[0], Ok(&json!({"items": nodes}).to_string()));
+    world.nodes.inner.show("nodes", nodes);
     let _ = world.enter("repair --yes").await.silent_about("Rebooted");
     show_flapping(&world, |events| events);
     let _ = world.enter("repair --yes").await.says(&["Rebooted", "3 such outages"]);

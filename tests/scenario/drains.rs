@@ -1,9 +1,8 @@
 //! Drains that have had their time: what is said before, what is done then, and what is not.
 
-use kubewright::inspect::Query;
 use kubewright::task::NodeTask;
 
-use crate::scenario::rolling::{BUDGETS, PODS, assert_rolled, behind, machines};
+use crate::scenario::rolling::{assert_rolled, behind, machines, show_budget};
 use crate::support::world::*;
 
 const NODE: &str = "nodes-us-east-1a-1";
@@ -70,10 +69,7 @@ async fn a_drain_that_fails_before_its_time_is_over_forces_nothing() {
 #[tokio::test(start_paused = true)]
 async fn a_budget_that_never_allows_anything_is_overruled_after_the_same_time_and_the_list_says_so() {
     let world = behind(&spec("drain_timeout = \"20m\", on_drain_timeout = \"force\"")).await;
-    let said = format!("{}\n{}", BUDGETS.replace("HEALTHY", "2"), PODS.replace("NODE", &world.instance(NODE)));
-    for zone in ["a", "b", "c"] {
-        world.nodes.inner.answer(Query::Budgets, &format!("control-plane-us-east-1{zone}-1"), Ok(&said));
-    }
+    show_budget(&world, NODE, "2");
     let shown = world.run(&["rolling-update", "--ig", "nodes"]).await.expect(0);
     let _ = shown.says(&[&format!("{NODE}: drain"), &format!("{NODE}: delete the pods that PodDisruptionBudgets block")]);
     let json = world.run(&["rolling-update", "-o", "json"]).await.expect(0);

@@ -14,9 +14,8 @@ use crate::support::world::*;
 
 /// Another world with copies of an account and of a store.
 async fn copy(base: &World) -> World {
-    let world = World { cloud: base.cloud.fork(), ids: base.ids.clone(), clock: base.clock.clone(), ..World::new() };
+    let world = World { clock: base.clock.clone(), ..base.fork() };
     world.restore(&base.dump().await).await;
-    *world.nodes.marks.lock().unwrap() = base.nodes.marks.lock().unwrap().clone();
     world
 }
 

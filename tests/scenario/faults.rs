@@ -226,19 +226,18 @@ async fn a_run_killed_at_any_change_of_any_stage_is_finished_by_the_next() {
         // Where each of these lives starts.
         let before = calm.world.cloud.fork();
         let (stored, ids) = (calm.world.dump().await, calm.world.ids.clone());
-        let marks = calm.world.nodes.marks.lock().unwrap().clone();
+        let nodes = calm.world.nodes.fork();
         let shape = calm.stage(stage).await;
         let count = changes(&calm.world.cloud.log()).len() as u64;
         assert!(count > 15, "{stage}: {count}");
         for n in sample(1..=count) {
             for fault in [Fault::HangBefore, Fault::HangAfter] {
                 let life = Life {
-                    world: World { cloud: before.fork(), ids: ids.clone(), ..World::new() },
+                    world: World { cloud: before.fork(), ids: ids.clone(), nodes: nodes.fork(), ..World::new() },
                     refuse: None,
                     hit: BTreeSet::new(),
                 };
                 life.world.restore(&stored).await;
-                *life.world.nodes.marks.lock().unwrap() = marks.clone();
                 life.drift(stage);
                 let args = life.args(stage);
                 let args: Vec<&str> = args.iter().map(String::as_str).collect();

@@ -121,7 +121,8 @@ async fn each_of_100_hosts_is_asked_once_like_each_of_3() {
         desk.world.nodes.inner.install_kubeadm(&hosts[..1], &hosts[1..]);
         let ran = desk.run("import kubeadm 10.1.0.1").await.expect(0).silent_about("before the spec loads");
         assert_eq!(ran.out.matches("private_address").count(), count);
-        assert_eq!(desk.world.nodes.inner.count_queries(), count);
+        // One more lists the Nodes.
+        assert_eq!(desk.world.nodes.inner.count_queries(), count + 1);
     }
 }
 
@@ -142,6 +143,7 @@ async fn an_unreachable_node_is_named_and_can_be_given_by_another_address() {
 async fn without_the_api_nodes_are_found_in_the_file_of_etcd() {
     let site = Site::of(GUIDE);
     site.set(0, "fact nodes", "");
+    site.set(0, "fact api_error", "connection refused");
     site.set(0, "fact stored_nodes", "worker-1 192.168.1.12\ngone 192.168.1.13\nworker-2 192.168.1.13");
     let import = site.import().await;
     assert_eq!(import.spec["instance_group"][1]["hosts"].as_array().unwrap().len(), 2);

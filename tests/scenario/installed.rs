@@ -25,12 +25,10 @@ fn show_files(world: &World, slot: &str, answer: &str) {
 }
 
 fn show_objects(world: &World, objects: &str, symptoms: &str) {
-    // The recorded Nodes have no instances in this account.
-    let lines = objects.split_inclusive('\n').filter(|line| !line.starts_with("node i-") || line.starts_with("node i-0"));
-    world.nodes.inner.answer(Query::OwnedObjects, PLANE, Ok(&String::from_iter(lines)));
-    for namespaces in [vec![], vec!["kube-system".to_owned()]] {
-        world.nodes.inner.answer(Query::Symptoms(namespaces), PLANE, Ok(symptoms));
-    }
+    world.nodes.inner.show("pods", []);
+    world.nodes.inner.answer(Query::OwnedObjects, PLANE, Ok(objects));
+    world.nodes.inner.answer(Query::Symptoms, PLANE, Ok(symptoms));
+    crate::support::recorded::show_table(&world.nodes.inner, symptoms);
 }
 
 fn without(text: &str, words: &str) -> String {
@@ -210,7 +208,9 @@ async fn an_edit_of_an_object_is_blamed_only_for_a_failure_that_it_can_cause() {
         let world = flannel().await;
         show_objects(&world, &objects, &symptoms);
         let words = if is_blamed { "its image cannot be pulled" } else { "it is left alone" };
-        let _ = world.enter("validate").await.expect(is_blamed.into()).says(&["Deployment kube-system/coredns", words]);
+        // A pod that cannot be pulled fails the validation, whatever has caused it.
+        let code = symptoms.contains("ErrImagePull").into();
+        let _ = world.enter("validate").await.expect(code).says(&["Deployment kube-system/coredns", words]);
         assert_eq!(update(&world, "").await.len(), usize::from(is_blamed));
     }
 }
@@ -238,12 +238,19 @@ async fn an_add_on_is_applied_again_unless_all_of_it_was_deleted() {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_is_deleted_only_if_its_instance_is_known_to_be_gone() {
-    for (line, is_stale) in
-        [("i-0f|Unknown|nodes-1", true), ("i-0f|True|nodes-1", true), ("i-0f|Unknown|", false), ("laptop|Unknown|a", false)]
-    {
+    for (name, ready, has_slot, is_stale) in [
+        ("i-0f", "Unknown", true, true),
+        ("i-0f", "True", true, true),
+        ("i-0f", "Unknown", false, false),
+        ("laptop", "Unknown", true, false),
+    ] {
         let world = World::of(SMALL).await;
-        show_objects(&world, &format!("node {line}\nnode {}|Unknown|{WORKER}\nlisted\n", world.instance(WORKER)), "");
-        assert_eq!(update(&world, "").await.len(), usize::from(is_stale), "{line}");
+        let labels = has_slot.then(|| serde_json::json!({"kubewright.io/slot": "nodes-1"}));
+        let status = serde_json::json!({"conditions": [{"type": "Ready", "status": ready}]});
+        let own = [PLANE, WORKER].map(|slot| serde_json::json!({"metadata": {"name": world.instance(slot)}, "status": status}));
+        let other = serde_json::json!({"metadata": {"name": name, "labels": labels}, "status": status});
+        world.nodes.inner.show("nodes", own.into_iter().chain([other]));
+        assert_eq!(update(&world, "").await.len(), usize::from(is_stale), "{name} {ready}");
     }
 }
 

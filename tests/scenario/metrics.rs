@@ -143,7 +143,7 @@ async fn a_ready_node_that_evicts_pods_fails_the_validation() {
             .nodes
             .into_values()
             .map(|node| json!({"metadata": {"name": node.instance}, "status": {"conditions": conditions}}));
-        world.nodes.inner.answer(Query::Nodes, PLANE, Ok(&json!({"items": Vec::from_iter(nodes)}).to_string()));
+        world.nodes.inner.show("nodes", nodes);
         let _ = world.enter("validate").await.expect(1).says(&[pressure, "evicts pods"]);
         export(&world, pressure, 0, &["NodePressure", "ClusterInvalid"]).await;
     }
@@ -151,14 +151,18 @@ async fn a_ready_node_that_evicts_pods_fails_the_validation() {
 
 #[tokio::test(start_paused = true)]
 async fn the_loss_of_a_leader_or_of_cluster_dns_is_critical() {
-    for (case, vitals, alerts) in [
-        ("scheduler", "clock 600\nleader kube-scheduler 1970-01-01T00:00:00Z\n", &["NoLeader", "ClusterInvalid"][..]),
-        ("controllers", "clock 600\nleader kube-controller-manager 1970-01-01T00:00:00Z\n", &["NoLeader", "ClusterInvalid"]),
-        ("election", "clock 60\nleader kube-scheduler 1970-01-01T00:00:00Z\ndns 10.96.0.10 75 87 133 0 0 1 0 1\n", &[]),
-        ("dns", "dns 10.96.0.10\n", &["ClusterDnsDown", "ClusterInvalid"]),
+    for (case, leader, age, dns, alerts) in [
+        ("scheduler", "kube-scheduler", 600, "", &["NoLeader", "ClusterInvalid"][..]),
+        ("controllers", "kube-controller-manager", 600, "", &["NoLeader", "ClusterInvalid"]),
+        ("election", "kube-scheduler", 60, "dns 10.96.0.10 75 87 133 0 0 1 0 1\n", &[]),
+        ("dns", "other", 0, "dns 10.96.0.10\n", &["ClusterDnsDown", "ClusterInvalid"]),
     ] {
         let world = with_snapshot().await;
-        world.nodes.inner.answer(Query::Vitals, PLANE, Ok(vitals));
+        let lease =
+            json!({"metadata": {"namespace": "kube-system", "name": leader}, "spec": {"renewTime": "1970-01-01T00:00:00Z"}});
+        world.nodes.inner.show("leases", [lease]);
+        world.nodes.inner.set_api_time(jiff::Timestamp::from_second(age).unwrap());
+        world.nodes.inner.answer(Query::Vitals, PLANE, Ok(dns));
         let _ = world.enter("validate").await.expect(u8::from(!alerts.is_empty()));
         export(&world, case, 0, alerts).await;
     }

@@ -91,6 +91,7 @@ mod screens;
 mod services;
 mod settings;
 mod shared;
+mod size;
 mod slots;
 mod spot;
 mod starter;

@@ -93,6 +93,11 @@ impl Nodes for Checked {
         self
     }
 
+    async fn write(&self, write: kubewright::inspect::Write, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        self.look(&fleet, None);
+        self.nodes.write(write, slot, fleet).await
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         self.look(&fleet, Some(task));
         let way = self.nodes.way_to(&fleet, &fleet.machines[slot]);

@@ -27,7 +27,7 @@ fn document(file: &str) -> Document {
 /// The same store, another copy of the account.
 fn beside(world: &World) -> World {
     let Store::Memory(objects) = &world.store else { panic!("in memory") };
-    World { cloud: world.cloud.fork(), store: Store::Memory(objects.clone()), ..World::new() }
+    World { cloud: world.cloud.fork(), store: Store::Memory(objects.clone()), nodes: world.nodes.fork(), ..World::new() }
 }
 
 #[tokio::test(start_paused = true)]

@@ -9,6 +9,7 @@ use kubewright::cli::outside::Outside;
 use kubewright::cli::ui::Streams;
 use kubewright::clock::Clock;
 use kubewright::inspect::Query;
+use kubewright::inspect::objects::Replies;
 use kubewright::recipe::Fleet;
 use kubewright::run::{Env, OperationError};
 use kubewright::store::Location;
@@ -34,6 +35,10 @@ impl Nodes for Meddled {
         self
     }
 
+    async fn write(&self, write: kubewright::inspect::Write, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        self.inner.write(write, slot, fleet).await
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         tokio::time::sleep(Duration::from_secs(10)).await;
         self.inner.run(task, slot, fleet, events).await
@@ -47,19 +52,20 @@ impl Nodes for Meddled {
 #[async_trait]
 impl NodeReader for Meddled {
     async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
-        if query != Query::Nodes {
-            return self.inner.ask(query, slot, fleet).await;
-        }
-        let mut list: Value = serde_json::from_str(&self.inner.ask(query, slot, fleet).await?).unwrap();
+        let answer = self.inner.ask(query.clone(), slot, fleet).await?;
+        let Query::Objects(requests) = query else { return Ok(answer) };
+        let Replies { time, replies } = Replies::parse(&answer, requests.len()).unwrap();
+        let mut responses = Vec::from_iter(replies.iter().map(|reply| (reply.status, reply.body.parse::<Value>().unwrap())));
         let is_meant = |node: &Value| self.instances.iter().any(|id| node["metadata"]["name"] == **id);
-        let nodes = list["items"].as_array_mut().unwrap();
-        match self.unschedulable {
-            None => nodes.retain(|node| !is_meant(node)),
-            Some(value) => {
-                nodes.iter_mut().filter(|node| is_meant(node)).for_each(|node| node["spec"]["unschedulable"] = value.into())
+        for nodes in responses.iter_mut().filter_map(|(_, list)| list.get_mut("items")?.as_array_mut()) {
+            match self.unschedulable {
+                None => nodes.retain(|node| !is_meant(node)),
+                Some(value) => {
+                    nodes.iter_mut().filter(|node| is_meant(node)).for_each(|node| node["spec"]["unschedulable"] = value.into())
+                }
             }
         }
-        Ok(list.to_string())
+        Ok(kubewright::bootstrap::fake::api::print_responses(time, &responses))
     }
 }
 

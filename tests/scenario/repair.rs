@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use kubewright::cloud::fake::Fault;
-use kubewright::inspect::Query;
 use kubewright::task::NodeTask;
 use serde_json::json;
 
@@ -142,8 +141,7 @@ async fn what_needs_a_person_is_left_with_a_command() {
         let world = World::of(SMALL).await;
         let metadata = json!({"name": world.lose(WORKERS[0], Loss::Unreachable), "annotations": {annotation: ""}});
         let plane = json!({"metadata": {"name": world.instance(PLANES[0])}, "status": {"conditions": [{"type": "Ready", "status": "True"}]}});
-        let nodes = json!({"items": [plane, {"metadata": metadata, "spec": {"unschedulable": is_cordoned}}]});
-        world.nodes.inner.answer(Query::Nodes, PLANES[0], Ok(&nodes.to_string()));
+        world.nodes.inner.show("nodes", [plane.clone(), json!({"metadata": metadata, "spec": {"unschedulable": is_cordoned}})]);
         assert_left(&world, 5, words).await;
     }
 }
@@ -220,7 +218,7 @@ async fn a_machine_without_its_node_is_reported() {
     let world = World::of(SMALL).await;
     let plane =
         json!({"metadata": {"name": world.instance(PLANES[0])}, "status": {"conditions": [{"type": "Ready", "status": "True"}]}});
-    world.nodes.inner.answer(Query::Nodes, PLANES[0], Ok(&json!({"items": [plane]}).to_string()));
+    world.nodes.inner.show("nodes", [plane]);
     assert_left(&world, 5, "has no Node").await;
 }
 

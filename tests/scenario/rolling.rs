@@ -170,18 +170,22 @@ async fn a_roll_that_is_killed_can_be_brought_to_rest() {
     }
 }
 
-pub const BUDGETS: &str = r#"{"items":[{"metadata":{"name":"web","namespace":"shop"},"spec":{"selector":{"matchLabels":{"app":"web"}}},"status":{"disruptionsAllowed":0,"currentHealthy":HEALTHY,"expectedPods":2,"conditions":[{"type":"DisruptionAllowed","lastTransitionTime":"2026-01-01T00:00:00Z"}]}}]}"#;
-pub const PODS: &str = r#"{"items":[{"metadata":{"name":"web-7d4b9-x","namespace":"shop","labels":{"app":"web"},"ownerReferences":[{"kind":"ReplicaSet","name":"web-7d4b9"}]},"spec":{"nodeName":"NODE"}}]}"#;
+const BUDGETS: &str = r#"{"items":[{"metadata":{"name":"web","namespace":"shop"},"spec":{"selector":{"matchLabels":{"app":"web"}}},"status":{"disruptionsAllowed":0,"currentHealthy":HEALTHY,"expectedPods":2,"conditions":[{"type":"DisruptionAllowed","lastTransitionTime":"2026-01-01T00:00:00Z"}]}}]}"#;
+const PODS: &str = r#"{"items":[{"metadata":{"name":"web-7d4b9-x","namespace":"shop","labels":{"app":"web"},"ownerReferences":[{"kind":"ReplicaSet","name":"web-7d4b9"}]},"spec":{"nodeName":"NODE"}}]}"#;
+
+/// A PodDisruptionBudget that wants two pods keeps one on this machine.
+pub fn show_budget(world: &World, slot: &str, healthy: &str) {
+    use crate::support::recorded::show_list;
+    show_list(&world.nodes.inner, "poddisruptionbudgets", &BUDGETS.replace("HEALTHY", healthy));
+    show_list(&world.nodes.inner, "pods", &PODS.replace("NODE", &world.instance(slot)));
+}
 
 #[tokio::test(start_paused = true)]
 async fn a_drain_that_a_budget_blocks_names_it_its_pods_and_their_owner() {
     for (healthy, never) in [("1", false), ("2", true)] {
         let world = behind(&HA).await;
         let slot = "nodes-us-east-1a-1";
-        let said = format!("{}\n{}", BUDGETS.replace("HEALTHY", healthy), PODS.replace("NODE", &world.instance(slot)));
-        for plane in ["a", "b", "c"].map(|zone| format!("control-plane-us-east-1{zone}-1")) {
-            world.nodes.inner.answer(Query::Budgets, &plane, Ok(&said));
-        }
+        show_budget(&world, slot, healthy);
         if never {
             // It is known before anything is touched.
             let shown = world.run(&["rolling-update", "--ig", "nodes"]).await.expect(5);

@@ -67,7 +67,7 @@ async fn a_cluster_without_workers_is_warned_of_until_its_control_plane_runs_wor
     let taints = serde_json::json!([{"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"}]);
     let ready = serde_json::json!({"conditions": [{"type": "Ready", "status": "True"}]});
     let nodes = serde_json::json!({"items": [{"metadata": {"name": "h1"}, "spec": {"taints": taints}, "status": ready}]});
-    world.nodes.inner.answer(kubewright::inspect::Query::Nodes, "planes.h1", Ok(&nodes.to_string()));
+    crate::support::recorded::show_list(&world.nodes.inner, "nodes", &nodes.to_string());
     let _ = world.run(&["validate"]).await.says(&["your pods cannot be scheduled"]);
     let ran = world.update(&(spec.clone() + "run_workloads = true\n")).await;
     let _ = ran.says(&["- taint node-role.kubernetes.io/control-plane:NoSchedule"]).silent_about("no node runs workloads");

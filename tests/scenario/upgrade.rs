@@ -247,10 +247,7 @@ async fn a_cluster_that_is_not_well_is_left_alone_unless_it_is_forced() {
             })
         })
         .collect();
-    let said = serde_json::json!({ "items": items }).to_string();
-    for slot in world.state().nodes.keys().filter(|slot| slot.starts_with("control-plane")) {
-        world.nodes.inner.answer(Query::Nodes, slot, Ok(&said));
-    }
+    world.nodes.inner.show("nodes", items);
     let _ = world.run(&["upgrade", "--to", "1.35.12"]).await.expect(5).says(&["nodes-us-east-1a-1 is not Ready", "--force"]);
     let told = world.nodes.inner.asked().len();
     let _ = world.run(&["upgrade", "--to", "1.35.12", "--yes"]).await.expect(1).says(&["Blocked", "is not Ready"]);

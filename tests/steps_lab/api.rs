@@ -85,7 +85,6 @@ fn run_case(name: &str, needs_helm: bool) -> Result<(), Failed> {
     // The step `add-ons` has the functions that this one includes.
     let tidy = source("templates/steps/etcd-tidy.sh.j2")?.replace("{{ live }}", "none").replace("{% include", "# include");
     fs::write(at("etcd-tidy"), confine.clone() + &tidy)?;
-    fs::write(at("stuck"), source("templates/queries/stuck.sh.j2")?.replace("{% ", "# "))?;
     let cases = if name.starts_with("login_") {
         super::login::write_steps(directory.path(), &cluster)?;
         source("tests/steps_lab/login.sh")?
@@ -106,9 +105,6 @@ fn run_case(name: &str, needs_helm: bool) -> Result<(), Failed> {
         }
         Ok::<_, Failed>(case.join().unwrap()?)
     })?;
-    if at("stuck.txt").exists() && std::env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::copy(at("stuck.txt"), Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/recorded/stuck.txt"))?;
-    }
     if name == "trust_a_worker_owns_only_itself" {
         let expected = ["kubelet", "calico-node", "ebs-csi-node", "metrics-server", "local-path-helper", "nvidia-device-plugin"];
         worker_rights::assert_only_listed_rights(&fs::read_to_string(at("rights"))?, &expected);

@@ -195,11 +195,6 @@ END
   logged=$(kube() { case $* in *' logs '*) echo "error in $*" && echo bye ;; *) kubectl --kubeconfig="$ADMIN" "$@" ;; esac } &&
     explain_object default deployment/web | join_lines)
   expect "$logged" '^too few; its pod web-1: container sidecar has terminated with OOMKilled, exit code 137; its log says: error in .*--container=sidecar --previous=true --tail=20; probe failed$'
-
-  sh /mnt/stuck >/mnt/stuck.txt
-  for line in 'unavailable v1beta1.metrics.k8s.io service/gone' 'terminating .* Node - gone example.com/gone$' 'because old Discovery'; do
-    expect "$(cat /mnt/stuck.txt)" "^$line"
-  done
 }
 
 a_restore_lets_api_servers_reach_kubelets() {

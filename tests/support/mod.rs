@@ -16,6 +16,7 @@ pub mod machine;
 mod nodes;
 pub mod racks;
 mod ran;
+pub mod recorded;
 pub mod size;
 mod specs;
 pub mod suites;

@@ -21,6 +21,8 @@ pub struct Strict {
     pub hung: Arc<tokio::sync::Notify>,
     /// How long work on etcd takes.
     pub etcd_takes: Arc<Mutex<Duration>>,
+    /// How long a machine takes to say which of its files were touched.
+    pub comparison_takes: Arc<Mutex<Duration>>,
     /// Task, slot and instance of the one that never ends.
     pub victim: Arc<Mutex<Option<(NodeTask, String, String)>>>,
     /// The workloads, if a test has deployed some. A fork has none.
@@ -57,6 +59,13 @@ impl Strict {
 impl Nodes for Strict {
     fn reader(&self) -> &(dyn NodeReader + 'static) {
         self
+    }
+
+    async fn write(&self, write: kubewright::inspect::Write, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        match self.edit_kube(&write, slot, &fleet).await {
+            Some(answer) => answer,
+            None => self.inner.write(write, slot, fleet).await,
+        }
     }
 
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
@@ -107,12 +116,14 @@ impl Nodes for Strict {
 #[async_trait]
 impl NodeReader for Strict {
     async fn ask(&self, query: Query, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
-        if let Some(answer) = self.ask_kube(&query, slot, &fleet).await {
-            return answer;
+        let takes = *self.comparison_takes.lock().unwrap();
+        if query == Query::Touched && !takes.is_zero() {
+            tokio::time::sleep(takes).await;
         }
-        let lists_nodes = query == Query::Nodes;
-        let answer = self.inner.ask(query, slot, fleet).await?;
-        Ok(if lists_nodes { self.complete_nodes(answer) } else { answer })
+        let answer = self.inner.ask(query.clone(), slot, fleet).await?;
+        let Query::Objects(requests) = query else { return Ok(answer) };
+        let is_of_drain = requests.iter().any(|request| request.page.is_none() && request.path != "/version");
+        self.call_kube(slot, is_of_drain, |kube| kube.answer(&requests, &answer)).await.unwrap_or(Ok(answer))
     }
 }
 

@@ -1,13 +1,15 @@
 //! The Kubernetes API, through whichever control-plane node answers. It keeps what it has read, so that a wait reads little.
 
+use std::any::{Any, TypeId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use serde_json::Value;
 
 use crate::apply::World;
-use crate::inspect::{Query, workloads};
+use crate::bootstrap::NodeError;
+use crate::inspect::Write;
+use crate::inspect::objects::{Listing, Reading, Request, seconds};
 use crate::recipe::Fleet;
 use crate::rolling::Time;
 use crate::rolling::workloads::Edit;
@@ -15,19 +17,12 @@ use crate::rolling::workloads::Edit;
 pub(super) struct Api<'a> {
     world: &'a World,
     fleet: Arc<Fleet>,
-    /// By path.
-    read: BTreeMap<String, Answer>,
+    /// Each with the time at which it was asked for.
+    read: BTreeMap<(Request, TypeId), (Timestamp, Box<dyn Reading>)>,
     /// The control plane's time at the last answer.
     pub now: Time,
     /// An object that changes was taken from an earlier answer, since this was last reset.
     pub has_reused: bool,
-}
-
-struct Answer {
-    asked: Timestamp,
-    /// The control plane's time.
-    answered: Time,
-    object: Arc<Value>,
 }
 
 /// How old an answer may be.
@@ -40,15 +35,26 @@ pub(super) enum Age {
     Any,
 }
 
+pub(super) type Wanted = (Box<dyn Reading>, Age);
+
+pub(super) fn want<T: Send + Sync + 'static>(listing: Listing<T>, age: Age) -> Wanted {
+    (Box::new(listing), age)
+}
+
+/// Two listings that keep different things of one request are loaded separately.
+fn identify(reading: &dyn Reading) -> (Request, TypeId) {
+    (reading.request().clone(), (reading as &dyn Any).type_id())
+}
+
 pub(super) struct Unanswered {
     pub why: String,
-    /// The key, the login or the lock of this run is at fault.
+    /// The key, the login or the lock of this run is at fault, or no control-plane node runs.
     pub is_final: bool,
 }
 
-impl From<String> for Unanswered {
-    fn from(why: String) -> Self {
-        Self { why, is_final: false }
+impl From<NodeError> for Unanswered {
+    fn from(error: NodeError) -> Self {
+        Self { is_final: !error.is_answer() && !error.retryable, why: error.cause }
     }
 }
 
@@ -57,38 +63,43 @@ impl<'a> Api<'a> {
         Self { world, fleet, read: BTreeMap::new(), now: 0, has_reused: false }
     }
 
-    /// Reads all of these that are too old, in one call.
-    pub async fn load(&mut self, wanted: impl IntoIterator<Item = (String, Age)> + Send) -> Result<(), Unanswered> {
-        let (now, mut paths) = (self.world.clock.now(), vec![]);
-        for (path, age) in wanted {
-            match (self.read.get(&path), age) {
+    /// Reads all of these that are too old, together.
+    pub async fn load(&mut self, wanted: Vec<Wanted>) -> Result<(), Unanswered> {
+        let (now, mut due) = (self.world.clock.now(), Vec::<Box<dyn Reading>>::new());
+        for (reading, age) in wanted {
+            match (self.read.get(&identify(&*reading)), age) {
                 (Some(_), Age::Any) => {}
-                (Some(answer), Age::Seconds(most)) if now.duration_since(answer.asked).as_secs() < most => self.has_reused = true,
-                _ if paths.contains(&path) => {}
-                _ => paths.push(path),
+                (Some((asked, _)), Age::Seconds(most)) if now.duration_since(*asked).as_secs() < most => self.has_reused = true,
+                _ if due.iter().any(|other| identify(&**other) == identify(&*reading)) => {}
+                _ => due.push(reading),
             }
         }
-        if paths.is_empty() {
-            return Ok(());
+        if !due.is_empty() {
+            let readings = due.iter_mut().map(|reading| &mut **reading as _).collect();
+            self.now = seconds(Some(self.world.reach(&self.fleet).api().read(readings).await?));
+            self.read.extend(due.into_iter().map(|reading| (identify(&*reading), (now, reading))));
         }
-        let (time, objects) = workloads::read_objects(&self.ask(Query::Objects(paths.clone())).await?)?;
-        if objects.len() != paths.len() {
-            return Err(format!("kubectl has printed {} of {} objects", objects.len(), paths.len()).into());
-        }
-        self.now = time;
-        let answers = objects.into_iter().map(|object| Answer { asked: now, answered: time, object: Arc::new(object) });
-        self.read.extend(paths.into_iter().zip(answers));
         Ok(())
     }
 
-    /// `Null`: it does not exist, or was not loaded.
-    pub fn get(&self, path: &str) -> Arc<Value> {
-        self.read.get(path).map(|answer| Arc::clone(&answer.object)).unwrap_or_default()
+    /// What was last loaded for the same request.
+    pub fn find<T: Send + Sync + 'static>(&self, like: &Listing<T>) -> Option<&Listing<T>> {
+        let (_, reading) = self.read.get(&identify(like))?;
+        (&**reading as &dyn Any).downcast_ref()
     }
 
-    /// The control plane's time when this was read.
-    pub fn get_time(&self, path: &str) -> Time {
-        self.read.get(path).map_or(0, |answer| answer.answered)
+    pub fn get_all<T: Send + Sync + 'static>(&self, like: &Listing<T>) -> &[T] {
+        self.find(like).map_or(&[], |listing| &listing.items)
+    }
+
+    /// `None`: it does not exist, or was not loaded.
+    pub fn get<T: Send + Sync + 'static>(&self, like: &Listing<T>) -> Option<&T> {
+        self.get_all(like).first()
+    }
+
+    /// An object that does not exist is empty.
+    pub fn copy<T: Clone + Default + Send + Sync + 'static>(&self, like: &Listing<T>) -> T {
+        self.get(like).cloned().unwrap_or_default()
     }
 
     /// For each edit, why it was refused. Only a cordon and the removal of a pod can be.
@@ -96,24 +107,26 @@ impl<'a> Api<'a> {
         if edits.is_empty() {
             return Ok(vec![]);
         }
-        let answer = self.ask(Query::Edit { slot: slot.to_owned(), edits: edits.to_vec() }).await?;
+        let answer = self.write(Write::Edit { slot: slot.to_owned(), edits: edits.to_vec() }).await?;
         let refusals = Vec::from_iter(answer.lines().map(|line| line.strip_prefix("refused ").map(crate::clean::line)));
         if refusals.len() != edits.len() {
-            return Err(format!("{} of {} edits were confirmed", refusals.len(), edits.len()).into());
+            return Err(Unanswered {
+                why: format!("{} of {} edits were confirmed", refusals.len(), edits.len()),
+                is_final: false,
+            });
         }
         Ok(refusals)
     }
 
-    async fn ask(&self, query: Query) -> Result<String, Unanswered> {
-        let errors = match self.world.reach(&self.fleet).ask_first(query, |_| false).await {
-            Ok((_, answer)) => return Ok(answer),
-            Err(errors) => errors,
-        };
-        // What a machine has answered says more than that another one is down.
-        let last = errors.into_iter().reduce(|kept, error| if kept.is_answer() { kept } else { error });
-        Err(match last {
-            Some(error) => Unanswered { is_final: !error.is_answer() && !error.retryable, why: error.cause },
-            None => Unanswered { why: "no control-plane node is ready".into(), is_final: true },
-        })
+    async fn write(&self, write: Write) -> Result<String, Unanswered> {
+        let (live, mut kept) = (self.world.reach(&self.fleet), None);
+        for slot in live.list_control_planes() {
+            match live.write(write.clone(), slot).await {
+                Ok(answer) => return Ok(answer),
+                // What a machine has answered says more than that another one is down.
+                Err(error) => kept = kept.filter(NodeError::is_answer).or(Some(error)),
+            }
+        }
+        Err(kept.map_or_else(|| Unanswered { why: "no control-plane node runs".into(), is_final: true }, Into::into))
     }
 }

@@ -87,7 +87,7 @@ async fn serves(world: &World, fleet: &Arc<Fleet>, name: &str) -> bool {
         .nodes
         .values()
         .any(|node| crate::desired::machines::node_name(&node.instance) == name && node.is_taken_out());
-    match ask_first(world, fleet, Query::Nodes).await.and_then(|json| inspect::nodes(&json)) {
+    match world.reach(fleet).api().list(inspect::list_nodes()).await {
         Ok(nodes) => nodes.iter().any(|node| node.name == name && node.ready && !(has_begun && node.unschedulable)),
         Err(_) => true,
     }

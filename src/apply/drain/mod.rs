@@ -4,6 +4,7 @@ mod api;
 pub mod checks;
 mod driver;
 mod ledger;
+mod listings;
 mod survey;
 
 use std::sync::Arc;
@@ -21,9 +22,8 @@ use crate::recipe::Fleet;
 use crate::recorded::NodePhase;
 use crate::rolling::workloads::{Goal, Mark, Request, Room, Then, WAIT, lift_marks};
 use crate::task::NodeTask;
-use api::{Age, Api, Unanswered};
+use api::{Age, Api, Unanswered, want};
 use driver::Driver;
-use survey::{NODES, path_of_receipts};
 
 /// Runs `Evict`, `DeletePods` or `Drain`.
 pub(super) async fn drain(shared: &Shared, task: NodeTask, slot: &str, fleet: &Arc<Fleet>) -> Result<TaskEnd, Failure> {
@@ -153,10 +153,10 @@ async fn settle(world: &World, fleet: &Arc<Fleet>, name: &str, request: Request)
 /// Waits for the workloads of machines that are terminated or back in service. If the receipts cannot be read, no drain can begin either.
 async fn settle_receipts(world: &World, fleet: &Arc<Fleet>, is_meant: impl Fn(&str) -> bool) -> Result<(), Failure> {
     let mut api = Api::new(world, Arc::clone(fleet));
-    if let Err(Unanswered { why, .. }) = api.load([(path_of_receipts(), Age::Fresh)]).await {
+    if let Err(Unanswered { why, .. }) = api.load(vec![want(parse::get_receipts(), Age::Fresh)]).await {
         tracing::debug!("the receipts of drains cannot be read: {why}");
     }
-    for (node, receipt) in parse::read_receipts(&api.get(&path_of_receipts())) {
+    for (node, receipt) in api.copy(&parse::get_receipts()) {
         if let Some(request) = world.drains.build_settlement(fleet, &node, &receipt.group).filter(|_| is_meant(&node)) {
             settle(world, fleet, &node, request).await?;
         }
@@ -195,9 +195,9 @@ pub async fn tidy_up(world: &World, fleet: &Arc<Fleet>, ending: Ending) {
 
 async fn remove_traces(world: &World, fleet: &Arc<Fleet>, marks: &[Mark], is_complete: bool) -> Result<(), Unanswered> {
     let mut api = Api::new(world, Arc::clone(fleet));
-    api.load([NODES.to_owned(), path_of_receipts()].map(|path| (path, Age::Fresh))).await?;
-    let mut edits = lift_marks(marks, &parse::read_nodes(&api.get(NODES)));
-    for (node, receipt) in parse::read_receipts(&api.get(&path_of_receipts())).into_iter().filter(|_| is_complete) {
+    api.load(vec![want(parse::list_nodes(), Age::Fresh), want(parse::get_receipts(), Age::Fresh)]).await?;
+    let mut edits = lift_marks(marks, api.get_all(&parse::list_nodes()));
+    for (node, receipt) in api.copy(&parse::get_receipts()).into_iter().filter(|_| is_complete) {
         // What a drain without the rule has passed over is no longer owed.
         if receipt.is_paid || world.drains.forgives(fleet, &receipt.group) {
             edits.extend(receipt.close(&node));

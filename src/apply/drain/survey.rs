@@ -2,14 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-
-use super::api::{Age, Api, Unanswered};
-use crate::inspect::workloads::{self as parse, Heartbeats, RECEIPTS, Resource};
+use super::api::{Age, Api, Unanswered, want};
+use super::listings::*;
+use crate::inspect::objects::seconds;
+use crate::inspect::workloads::{self as parse, Heartbeats, Resource};
 use crate::rolling::workloads::{Goal, Node, Obstacle, Owner, Pod, PodKind, Progress, Request, Survey, Workload};
 
-pub(super) const NODES: &str = "/api/v1/nodes";
-const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 /// Seconds after which a wait reads again what it has no reason to doubt.
 const RECHECK: Age = Age::Seconds(15);
 /// Labels that narrow the list of an operator's pods, if its object has no selector.
@@ -24,30 +22,6 @@ pub(super) enum Freshness<'a> {
     Since(&'a Survey),
 }
 
-fn encode(text: &str) -> String {
-    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
-    utf8_percent_encode(text, RESERVED).to_string()
-}
-
-pub(super) fn path_of_receipts() -> String {
-    format!("/api/v1/namespaces/kube-system/configmaps/{RECEIPTS}")
-}
-
-fn path_of_pods_on(node: &str) -> String {
-    format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{}", encode(node))
-}
-
-fn path_of_api(version: &str) -> String {
-    match version.split_once('/') {
-        Some((group, version)) => format!("/apis/{}/{}", encode(group), encode(version)),
-        None => format!("/api/{}", encode(version)),
-    }
-}
-
-fn path_in(namespace: &str, version: &str, plural: &str) -> String {
-    format!("{}/namespaces/{}/{}", path_of_api(version), encode(namespace), encode(plural))
-}
-
 pub(super) async fn read_survey(
     api: &mut Api<'_>,
     request: &Request,
@@ -55,18 +29,21 @@ pub(super) async fn read_survey(
     freshness: Freshness<'_>,
 ) -> Result<Survey, Unanswered> {
     api.has_reused = false;
-    let (node, pods, receipts) =
-        (format!("{NODES}/{}", encode(&request.node)), path_of_pods_on(&request.node), path_of_receipts());
     let age_of_lists = if matches!(freshness, Freshness::Whole) { Age::Fresh } else { RECHECK };
-    let own = [&node, &pods, &receipts].map(|path| (path.clone(), Age::Fresh));
     let age_of_leases =
         if matches!(freshness, Freshness::Since(last) if has_silent_pod(last)) { Age::Fresh } else { age_of_lists };
-    api.load(own.into_iter().chain([(LEASES.to_owned(), age_of_leases)])).await?;
+    api.load(vec![
+        want(get_node(&request.node), Age::Fresh),
+        want(list_pods_on(&request.node), Age::Fresh),
+        want(parse::get_receipts(), Age::Fresh),
+        want(Heartbeats::list(), age_of_leases),
+    ])
+    .await?;
     let mut survey = Survey {
         now: api.now,
-        node: parse::read_node(&api.get(&node)),
-        pods: parse::read_pods(&api.get(&pods)),
-        receipts: parse::read_receipts(&api.get(&receipts)),
+        node: api.get(&get_node(&request.node)).cloned(),
+        pods: api.get_all(&list_pods_on(&request.node)).to_vec(),
+        receipts: api.copy(&parse::get_receipts()),
         ..Survey::default()
     };
     let receipt = survey.receipts.get(&request.node).cloned();
@@ -82,14 +59,15 @@ pub(super) async fn read_survey(
         owners.extend(find_owners(api, &survey.pods).await?);
     }
     survey.workloads = read_workloads(api, owners, &survey.pods, freshness).await?;
-    let heartbeats = Heartbeats::read(&api.get(LEASES), api.get_time(LEASES));
+    let listed = seconds(api.find(&Heartbeats::list()).map(|leases| leases.time));
+    let heartbeats = Heartbeats::new(api.get_all(&Heartbeats::list()), listed);
     // The drained Node's own pods have to leave in waves, whatever its Lease says.
     let pods = survey.workloads.values_mut().flat_map(|workload| &mut workload.pods);
     pods.filter(|pod| pod.node != request.node).for_each(|pod| heartbeats.mark_if_silent(pod));
     let is_one_down = survey.workloads.values().any(|workload| !workload.pods.iter().any(Pod::serves));
     if is_preparing || has_failed || is_one_down || survey.node.is_none() {
-        api.load([(NODES.to_owned(), age_of_lists)]).await?;
-        survey.nodes = parse::read_nodes(&api.get(NODES));
+        api.load(vec![want(parse::list_nodes(), age_of_lists)]).await?;
+        survey.nodes = api.get_all(&parse::list_nodes()).to_vec();
     }
     if is_preparing || request.goal == Goal::Settle {
         survey.daemons = read_daemons(api, request, &survey, &heartbeats).await?;
@@ -114,11 +92,12 @@ async fn read_daemons(
     if heirs.is_empty() {
         return Ok(vec![]);
     }
-    let pending = format!("{}&labelSelector=pod-template-generation", path_of_pods_on(""));
-    let others = heirs.iter().filter(|heir| heir.name != request.node).map(|heir| path_of_pods_on(&heir.name));
-    let paths = Vec::from_iter(others.chain([pending]));
-    api.load(Vec::from_iter(paths.iter().map(|path| (path.clone(), Age::Fresh)))).await?;
-    let mut seen = Vec::from_iter(paths.iter().flat_map(|path| parse::read_pods(&api.get(path))).chain(survey.pods.clone()));
+    let list_pods = || {
+        let others = heirs.iter().filter(|heir| heir.name != request.node).map(|heir| list_pods_on(&heir.name));
+        Vec::from_iter(others.chain([list_pending_daemons()]))
+    };
+    api.load(Vec::from_iter(list_pods().into_iter().map(|pods| want(pods, Age::Fresh)))).await?;
+    let mut seen = Vec::from_iter(list_pods().iter().flat_map(|pods| api.get_all(pods)).chain(&survey.pods).cloned());
     seen.retain(|pod| pod.kind == PodKind::Daemon);
     seen.iter_mut().for_each(|pod| heartbeats.mark_if_silent(pod));
     let noted = survey.receipts.get(&request.node).into_iter().flat_map(|receipt| &receipt.daemon_sets);
@@ -127,30 +106,24 @@ async fn read_daemons(
         |owner: &Owner, heir: &Node| seen.iter().find(|pod| pod.controller.as_ref() == Some(owner) && pod.target == heir.name);
     let pairs = BTreeSet::from_iter(own.chain(noted)).into_iter().flat_map(|owner| heirs.iter().map(move |heir| (owner, *heir)));
     let lacking = Vec::from_iter(pairs.filter(|(owner, heir)| !find(owner, heir).is_some_and(Pod::serves)));
-    let path_of =
-        |owner: &Owner| format!("{}/{}", path_in(&owner.namespace, &owner.api_version, "daemonsets"), encode(&owner.name));
-    api.load(Vec::from_iter(lacking.iter().map(|(owner, _)| (path_of(owner), Age::Fresh)))).await?;
+    api.load(Vec::from_iter(lacking.iter().map(|(owner, _)| want(get_daemon_set(owner), Age::Fresh)))).await?;
     let read = |(owner, heir): (&Owner, &Node)| {
-        let expected = parse::expect_daemon(owner, &api.get(&path_of(owner)), heir)?;
+        let expected = parse::expect_daemon(owner, api.get(&get_daemon_set(owner))?, heir)?;
         Some(find(owner, heir).cloned().unwrap_or(expected))
     };
     Ok(lacking.into_iter().filter_map(read).collect())
 }
 
 async fn add_volumes(api: &mut Api<'_>, pods: &mut [Pod]) -> Result<(), Unanswered> {
-    let path_of_claim =
-        |pod: &Pod, claim: &str| format!("{}/{}", path_in(&pod.namespace, "v1", "persistentvolumeclaims"), encode(claim));
-    let claims = Vec::from_iter(pods.iter().flat_map(|pod| pod.claims.iter().map(|claim| path_of_claim(pod, claim))));
-    api.load(Vec::from_iter(claims.iter().map(|path| (path.clone(), Age::Any)))).await?;
-    let volumes = BTreeMap::from_iter(claims.into_iter().filter_map(|claim| {
-        let name = encode(parse::read_volume_name(&api.get(&claim)));
-        (!name.is_empty()).then(|| (claim, format!("/api/v1/persistentvolumes/{name}")))
-    }));
-    api.load(Vec::from_iter(volumes.values().map(|path| (path.clone(), Age::Any)))).await?;
+    let list_claims =
+        || Vec::from_iter(pods.iter().flat_map(|pod| pod.claims.iter().map(|claim| get_claim(&pod.namespace, claim))));
+    api.load(Vec::from_iter(list_claims().into_iter().map(|claim| want(claim, Age::Any)))).await?;
+    let volumes = Vec::from_iter(list_claims().iter().filter_map(|claim| Some(want(get_volume(api.get(claim)?), Age::Any))));
+    api.load(volumes).await?;
     for pod in pods {
         for claim in pod.claims.clone() {
-            if let Some(volume) = volumes.get(&path_of_claim(pod, &claim)) {
-                parse::add_volume(pod, &claim, &api.get(volume));
+            if let Some(rules) = api.get(&get_claim(&pod.namespace, &claim)).and_then(|volume| api.get(&get_volume(volume))) {
+                rules.add_to(pod, &claim);
             }
         }
     }
@@ -161,13 +134,11 @@ async fn add_volumes(api: &mut Api<'_>, pods: &mut [Pod]) -> Result<(), Unanswer
 async fn find_owners(api: &mut Api<'_>, pods: &[Pod]) -> Result<BTreeMap<Owner, String>, Unanswered> {
     let replicas = pods.iter().filter(|pod| pod.kind == PodKind::Replica);
     let replicas = Vec::from_iter(replicas.filter_map(|pod| Some((pod, pod.controller.as_ref()?))));
-    let path_of_set = |owner: &Owner| {
-        let sets = path_in(&owner.namespace, &owner.api_version, "replicasets");
-        (owner.kind == "ReplicaSet").then(|| format!("{sets}/{}", encode(&owner.name)))
-    };
-    api.load(Vec::from_iter(replicas.iter().filter_map(|(_, owner)| Some((path_of_set(owner)?, Age::Any))))).await?;
+    let sets = replicas.iter().filter(|(_, owner)| owner.kind == "ReplicaSet");
+    let sets = Vec::from_iter(sets.map(|(_, set)| want(get_set_owner(set), Age::Any)));
+    api.load(sets).await?;
     let find_owner = |(pod, owner): (&Pod, &Owner)| {
-        let above = path_of_set(owner).and_then(|path| parse::read_controller(&api.get(&path)));
+        let above = if owner.kind == "ReplicaSet" { api.copy(&get_set_owner(owner)) } else { None };
         let label = APPLICATION_LABELS.iter().find_map(|key| Some(format!("{key}={}", pod.labels.get(*key)?)));
         (above.unwrap_or_else(|| owner.clone()), label.unwrap_or_default())
     };
@@ -181,22 +152,15 @@ async fn read_workloads(
     own: &[Pod],
     freshness: Freshness<'_>,
 ) -> Result<BTreeMap<Owner, Workload>, Unanswered> {
-    let is_built_in = |owner: &Owner| owner.api_version == "apps/v1";
     let custom = owners.keys().filter(|owner| !is_built_in(owner));
-    api.load(Vec::from_iter(custom.map(|owner| (path_of_api(&owner.api_version), Age::Any)))).await?;
-    let path_of_budgets = |owner: &Owner| path_in(&owner.namespace, "policy/v1", "poddisruptionbudgets");
+    api.load(Vec::from_iter(custom.map(|owner| want(get_discovery(owner), Age::Any)))).await?;
     let (mut located, mut wanted) = (vec![], vec![]);
     for (owner, label) in owners {
         let resource = match is_built_in(&owner) {
             true => Some(Resource { plural: format!("{}s", owner.kind.to_lowercase()), is_namespaced: true, has_scale: false }),
-            false => parse::find_resource(&api.get(&path_of_api(&owner.api_version)), &owner.kind),
+            false => api.get(&get_discovery(&owner)).and_then(|discovery| parse::find_resource(discovery, &owner.kind)),
         };
-        let Some(Resource { plural, is_namespaced, has_scale }) = resource else { continue };
-        let kinds = match is_namespaced {
-            true => path_in(&owner.namespace, &owner.api_version, &plural),
-            false => format!("{}/{}", path_of_api(&owner.api_version), encode(&plural)),
-        };
-        let path = format!("{kinds}/{}", encode(&owner.name));
+        let Some(resource) = resource else { continue };
         let earlier = match freshness {
             Freshness::Whole => None,
             Freshness::Since(survey) => survey.workloads.get(&owner),
@@ -204,34 +168,36 @@ async fn read_workloads(
         let is_whole =
             |one: &Workload| one.desired.is_some_and(|all| one.pods.iter().filter(|pod| pod.serves()).count() >= all as usize);
         let age = if earlier.is_some_and(is_whole) { RECHECK } else { Age::Fresh };
-        wanted.extend([(path.clone(), age), (path_of_budgets(&owner), Age::Any)]);
-        wanted.extend(has_scale.then(|| (format!("{path}/scale"), age)));
-        located.push((owner, label, api.get(&path), path, earlier.is_some()));
+        wanted.extend([want(get_workload(&owner, &resource), age), want(list_budgets(&owner.namespace), Age::Any)]);
+        wanted.extend(resource.has_scale.then(|| want(get_scale(&owner, &resource), age)));
+        let before = earlier.and_then(|_| api.get(&get_workload(&owner, &resource)).cloned());
+        located.push((owner, label, resource, before));
     }
     api.load(wanted).await?;
     let (mut workloads, mut wanted) = (vec![], vec![]);
-    for (owner, label, before, path, was_read) in located {
-        let object = api.get(&path);
-        let Some(mut workload) = parse::read_workload(&owner, &object, &api.get(&format!("{path}/scale"))) else { continue };
+    for (owner, label, resource, before) in located {
+        let Some(object) = api.get(&get_workload(&owner, &resource)) else { continue };
+        let Some(mut workload) = parse::read_workload(&owner, object, api.get(&get_scale(&owner, &resource))) else { continue };
         if workload.selector.is_empty() {
             workload.selector = label;
         }
-        let pods = format!("{}?labelSelector={}", path_in(&owner.namespace, "v1", "pods"), encode(&workload.selector));
         // The status of a built-in workload changes with the readiness of its pods.
-        wanted.push((pods.clone(), if was_read && is_built_in(&owner) && object == before { RECHECK } else { Age::Fresh }));
-        workloads.push((owner, workload, pods));
+        let age = if is_built_in(&owner) && before.as_ref() == Some(object) { RECHECK } else { Age::Fresh };
+        wanted.push(want(list_selected_pods(&owner.namespace, &workload.selector), age));
+        workloads.push((owner, workload));
     }
     api.load(wanted).await?;
-    let complete = |(owner, mut workload, pods): (Owner, Workload, String)| {
-        workload.pods = parse::read_pods(&api.get(&pods));
+    let complete = |(owner, mut workload): (Owner, Workload)| {
+        workload.pods = api.get_all(&list_selected_pods(&owner.namespace, &workload.selector)).to_vec();
         workload.pods.retain(|pod| belongs_to(pod, &owner));
         for pod in &mut workload.pods {
             if let Some(known) = own.iter().find(|known| known.uid == pod.uid) {
                 (pod.placement, pod.exclusive_claims) = (known.placement.clone(), known.exclusive_claims.clone());
             }
         }
-        let budgets = api.get(&path_of_budgets(&owner));
-        workload.has_budget = !workload.pods.is_empty() && workload.pods.iter().all(|pod| parse::has_budget(&budgets, pod));
+        let budgets = api.get_all(&list_budgets(&owner.namespace));
+        let has_budget = |pod: &Pod| budgets.iter().any(|budget| budget.selects(&pod.labels));
+        workload.has_budget = !workload.pods.is_empty() && workload.pods.iter().all(has_budget);
         workload.is_exempt |= workload.pods.iter().any(|pod| pod.is_exempt);
         (owner, workload)
     };

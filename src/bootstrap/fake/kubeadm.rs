@@ -2,7 +2,10 @@
 
 use serde_json::{Value, json};
 
+use super::api::{print_responses, respond_with_page};
 use super::{FakeNodes, Inner};
+use crate::inspect::kubeadm::KubeadmHost;
+use crate::inspect::objects::Request;
 use crate::recipe::Machine;
 
 const NODE: &str = include_str!("kubeadm/node.txt");
@@ -50,4 +53,14 @@ pub(super) fn answer(inner: &Inner, machine: &Machine) -> String {
     let owner = facts.lines().rev().find_map(|line| line.strip_prefix("fact cluster ")).unwrap_or_default();
     let answer = machine.host.as_ref().and_then(|host| inner.kubeadm.get(&host.ssh.address));
     format!("== fact owner\n|{owner}\n{}", answer.map_or("", String::as_str))
+}
+
+/// The lists that its text has as the facts `nodes` and `csi-nodes`.
+pub(super) fn answer_lists(inner: &Inner, machine: &Machine, requests: &[Request]) -> String {
+    let host = KubeadmHost::parse(&answer(inner, machine));
+    let respond = |request: &Request| {
+        let list = host.object(if request.path.ends_with("/nodes") { "nodes" } else { "csi-nodes" });
+        respond_with_page(request, list.get("items").and_then(Value::as_array).into_iter().flatten())
+    };
+    print_responses(jiff::Timestamp::UNIX_EPOCH, &requests.iter().map(respond).collect::<Vec<_>>())
 }

@@ -42,6 +42,10 @@ impl Nodes for ResumedNodes {
         self
     }
 
+    async fn write(&self, write: Write, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        self.of(&fleet).write(write, slot, fleet).await
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         self.of(&fleet).run(task, slot, fleet, events).await
     }

@@ -8,7 +8,7 @@ mod symptoms;
 pub use blame::judge_objects;
 pub use files::judge_files;
 pub use objects::{Objects, list_system_objects};
-pub use symptoms::Symptoms;
+pub use symptoms::{SymptomLists, Symptoms};
 
 use base64::Engine as _;
 

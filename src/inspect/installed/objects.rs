@@ -12,6 +12,7 @@ use serde_json::Value;
 use super::select_lines;
 use crate::clean;
 use crate::cluster::{Cluster, Cni};
+use crate::inspect::objects::Node;
 use crate::observed::{OwnedObject, Owner};
 
 /// Field managers of kubewright's own steps, and of Kubernetes.
@@ -61,7 +62,6 @@ pub struct Objects {
     pub(super) silent_nodes: BTreeSet<String>,
     /// The names of the Nodes that kubewright has given a slot.
     pub nodes_with_slots: BTreeSet<String>,
-    unready_nodes: BTreeSet<String>,
 }
 
 pub(super) struct Live {
@@ -91,7 +91,7 @@ struct Entry {
 
 impl Objects {
     /// `None` unless the answer is whole, because an object that is not in it counts as deleted. Of add-ons only these are read.
-    pub fn parse(text: &str, cluster: &Cluster, addons: &BTreeSet<String>) -> Option<Self> {
+    pub fn parse(text: &str, nodes: &[Node], cluster: &Cluster, addons: &BTreeSet<String>) -> Option<Self> {
         text.strip_suffix("listed\n")?;
         let mut live = BTreeMap::new();
         for line in select_lines(text, "live") {
@@ -129,18 +129,13 @@ impl Objects {
                 }
             }
         }
-        let (mut silent_nodes, mut unready_nodes, mut nodes_with_slots) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
-        for line in select_lines(text, "node") {
-            let [name, ready, slot] = Vec::from_iter(line.split('|'))[..] else { return None };
-            silent_nodes.extend((ready == "Unknown").then(|| clean::line(name)));
-            nodes_with_slots.extend((!slot.is_empty()).then(|| clean::line(name)));
-            unready_nodes.extend((ready != "True").then(|| clean::line(name)));
+        let (mut silent_nodes, mut nodes_with_slots) = (BTreeSet::new(), BTreeSet::new());
+        for node in nodes {
+            let name = || clean::line(&node.metadata.name);
+            silent_nodes.extend(node.readiness().is_some_and(|ready| ready.status == "Unknown").then(name));
+            nodes_with_slots.extend(node.metadata.labels.contains_key("kubewright.io/slot").then(name));
         }
-        Some(Self { owned, unfinished, silent_nodes, nodes_with_slots, unready_nodes })
-    }
-
-    pub fn is_node_unready(&self, name: &str) -> bool {
-        self.unready_nodes.contains(name)
+        Some(Self { owned, unfinished, silent_nodes, nodes_with_slots })
     }
 
     /// The namespaces whose pods tell whether a difference breaks anything. `None`: no object differs.

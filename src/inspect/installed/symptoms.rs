@@ -8,6 +8,7 @@ use super::{decode, select_lines};
 use crate::clean;
 use crate::desired::settings::Difference;
 use crate::inspect::differences::compare_settings;
+use crate::inspect::objects::{self, Listing, Reading, Workload};
 use crate::inspect::{Dns, Vitals};
 use crate::observed::{OwnedObject, Owner};
 
@@ -52,39 +53,45 @@ pub(super) struct Pod {
     pub states: Vec<String>,
 }
 
+/// The part of [`Symptoms`] that the API has.
+pub struct SymptomLists {
+    pods: Vec<Listing<Pod>>,
+    networks: Listing<String>,
+}
+
+impl SymptomLists {
+    /// With the pods of these namespaces.
+    pub fn of(namespaces: &[String]) -> Self {
+        Self {
+            pods: namespaces.iter().map(|namespace| Listing::all(objects::Pod::path_in(namespace), Pod::read)).collect(),
+            networks: Listing::all(Workload::PATH_OF_DAEMON_SETS, |set: Workload| {
+                (NETWORKS.contains(&set.metadata.name.as_str()) && set.status.number_ready > 0).then_some(set.metadata.name)
+            }),
+        }
+    }
+
+    pub fn readings(&mut self) -> Vec<&mut dyn Reading> {
+        self.pods.iter_mut().map(|pods| pods as &mut dyn Reading).chain([&mut self.networks as _]).collect()
+    }
+}
+
 impl Symptoms {
-    pub fn parse(text: &str) -> Option<Self> {
-        let read_pod = |line: &str| {
-            let line = clean::line(line);
-            let [namespace, controller, node, since, states] = Vec::from_iter(line.split('|'))[..] else { return None };
-            let states = states.split_whitespace().map(str::to_owned).collect();
-            Some(Pod {
-                namespace: namespace.into(),
-                controller: controller.into(),
-                node: node.into(),
-                ready_since: since.parse().ok(),
-                states,
-            })
-        };
-        let read_network = |line: &str| {
-            let (name, ready) = line.split_once(' ')?;
-            (NETWORKS.contains(&name) && !["", "0"].contains(&ready)).then(|| name.to_owned())
-        };
+    pub fn parse(text: &str, lists: SymptomLists) -> Self {
         let read_settings = |line: &str| {
             let [name, has, wanted] = Vec::from_iter(line.split(' '))[..] else { return None };
             let mut changes = compare_settings("object", &decode(wanted)?, &decode(has)?)?;
             changes.retain(|change| ![".labels.", ".annotations."].iter().any(|part| change.key.contains(part)));
             Some((name.to_owned(), changes))
         };
-        Some(Self {
-            now: select_lines(text, "now").next()?.parse().ok()?,
-            pods: select_lines(text, "pod").filter_map(read_pod).collect(),
+        Self {
+            now: lists.networks.time,
+            pods: lists.pods.into_iter().flat_map(|pods| pods.items).collect(),
             dns: Vitals::parse(text).dns,
-            networks: select_lines(text, "daemonset").filter_map(read_network).collect(),
+            networks: lists.networks.items.into_iter().collect(),
             has_other_proxy: text.lines().any(|line| line == "other proxy"),
             denied: select_lines(text, "denied").map(Owner::read).collect(),
             settings: select_lines(text, "configmap").filter_map(read_settings).collect(),
-        })
+        }
     }
 
     /// Those that are not being deleted.
@@ -102,6 +109,22 @@ impl Symptoms {
 }
 
 impl Pod {
+    /// `None`: it has no owner.
+    fn read(pod: objects::Pod) -> Option<Self> {
+        let unready = pod.list_statuses().filter(|status| !status.ready);
+        let states = unready.flat_map(|status| [&status.state.waiting, &status.state.terminated, &status.last_state.terminated]);
+        let reasons = states.flatten().map(|state| state.reason.as_str());
+        let states =
+            pod.metadata.is_terminating().then_some("Terminating").into_iter().chain([pod.status.phase.as_str()]).chain(reasons);
+        Some(Self {
+            namespace: clean::line(&pod.metadata.namespace),
+            controller: clean::line(&pod.metadata.owner_references.first()?.name),
+            node: clean::line(&pod.spec.node_name),
+            ready_since: pod.readiness().and_then(|ready| ready.last_transition_time),
+            states: states.filter(|state| !state.is_empty()).map(clean::line).collect(),
+        })
+    }
+
     pub fn has(&self, state: &str) -> bool {
         self.states.iter().any(|own| own == state)
     }

@@ -4,78 +4,62 @@ mod leases;
 mod pods;
 mod quantity;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
-
-use super::json::{annotation, condition, list, map, name, number, requirements, text, time};
+use super::objects::{self, ConfigMap, Discovery, Listing, Metadata, Scale, find_condition, seconds};
 use crate::clean::line as clean;
-use crate::rolling::workloads::{Mark, Node, Owner, Pod, Receipt, Taint, WAIT, Workload};
+use crate::rolling::workloads::{Mark, Node, Owner, Receipt, Taint, WAIT, Workload};
 pub use leases::Heartbeats;
-pub use pods::{add_volume, expect_daemon, read_pods};
+pub use pods::{VolumeRules, expect_daemon, read_pod};
 
 /// The ConfigMap in `kube-system` that has a receipt for each Node.
 pub const RECEIPTS: &str = "kubewright-drains";
 
-/// Reads the answer to [`super::Query::Objects`]: the time, and one object for each path. `Null` does not exist.
-pub fn read_objects(answer: &str) -> Result<(u64, Vec<Value>), String> {
-    let mut values = serde_json::Deserializer::from_str(answer).into_iter::<Value>();
-    let now = values.next().and_then(|now| now.ok()?.as_u64()).ok_or("the control-plane node has not told its time")?;
-    Ok((now, values.collect::<Result<_, _>>().map_err(|error| format!("kubectl get --raw: {error}"))?))
+/// The receipts by Node. One that cannot be read is left out, because nothing is known that it could protect.
+pub fn get_receipts() -> Listing<BTreeMap<String, Receipt>> {
+    Listing::one(format!("/api/v1/namespaces/kube-system/configmaps/{RECEIPTS}"), |map: ConfigMap| {
+        Some(map.data.into_iter().filter_map(|(node, text)| Some((node, serde_json::from_str(&text).ok()?))).collect())
+    })
 }
 
-/// One that cannot be read is left out, because nothing is known that it could protect.
-pub fn read_receipts(config_map: &Value) -> BTreeMap<String, Receipt> {
-    let read = |(node, text): (String, String)| Some((node, serde_json::from_str(&text).ok()?));
-    map(config_map, "/data").into_iter().filter_map(read).collect()
+pub fn list_nodes() -> Listing<Node> {
+    Listing::all(objects::Node::PATH, read_node)
 }
 
-/// The Nodes of a list, which may have objects of other kinds.
-pub fn read_nodes(nodes: &Value) -> Vec<Node> {
-    list(nodes, "/items").iter().filter(|item| matches!(text(item, "/kind"), "" | "Node")).filter_map(read_node).collect()
-}
-
-pub fn read_node(node: &Value) -> Option<Node> {
-    let (labels, taints) = (map(node, "/metadata/labels"), list(node, "/spec/taints"));
-    let has =
-        |mark: &Mark| taints.iter().any(|taint| text(taint, "/key") == mark.key()) || annotation(node, mark.key()).is_some();
-    let marks = std::collections::BTreeSet::from_iter(Mark::ALL.into_iter().filter(has));
-    let is_lasting = |taint: &&Value| {
-        let key = text(taint, "/key");
-        text(taint, "/effect") != "PreferNoSchedule" && key != Mark::Failed.key() && !key.starts_with("node.kubernetes.io/")
-    };
-    let read_taint = |one: &Value| Taint {
-        key: clean(text(one, "/key")),
-        value: clean(text(one, "/value")),
-        effect: clean(text(one, "/effect")),
-    };
-    (!name(node).is_empty()).then(|| Node {
-        name: clean(name(node)),
+pub fn read_node(node: objects::Node) -> Option<Node> {
+    let marks: BTreeSet<Mark> =
+        Mark::ALL.into_iter().filter(|mark| node.has_taint(mark.key()) || node.has_annotation(mark.key())).collect();
+    let lasting = node.spec.taints.iter().filter(|taint| {
+        taint.effect != "PreferNoSchedule" && taint.key != Mark::Failed.key() && !taint.key.starts_with("node.kubernetes.io/")
+    });
+    let labels = &node.metadata.labels;
+    Some(Node {
+        name: clean(&node.metadata.name),
         group: labels.get("kubewright.io/instance-group").map(|group| clean(group)),
         is_worker: !labels.contains_key("node-role.kubernetes.io/control-plane"),
-        created: time(node, "/metadata/creationTimestamp").unwrap_or_default(),
-        is_ready: condition(node, "Ready").is_some_and(|ready| text(ready, "/status") == "True"),
-        is_cordoned: node.pointer("/spec/unschedulable") == Some(&Value::Bool(true)),
-        taints: taints.iter().filter(is_lasting).map(read_taint).collect(),
-        is_kept_by_hand: annotation(node, Mark::SCALE_DOWN_DISABLED).is_some() && !marks.contains(&Mark::Kept),
-        allocatable: quantity::read_resources(node, "/status/allocatable"),
+        created: seconds(node.metadata.creation_timestamp),
+        is_ready: node.is_ready(),
+        is_cordoned: node.spec.unschedulable,
+        taints: lasting.map(|one| Taint { key: clean(&one.key), value: clean(&one.value), effect: clean(&one.effect) }).collect(),
+        is_kept_by_hand: node.has_annotation(Mark::SCALE_DOWN_DISABLED) && !marks.contains(&Mark::Kept),
+        allocatable: quantity::read_resources(&node.status.allocatable),
         marks,
-        labels,
+        labels: node.metadata.labels,
     })
 }
 
-pub fn read_controller(object: &Value) -> Option<Owner> {
-    let owner = list(object, "/metadata/ownerReferences").iter().find(|one| one.get("controller") == Some(&Value::Bool(true)))?;
+pub fn read_controller(metadata: &Metadata) -> Option<Owner> {
+    let owner = metadata.controller()?;
     Some(Owner {
-        namespace: clean(text(object, "/metadata/namespace")),
-        name: clean(text(owner, "/name")),
-        kind: clean(text(owner, "/kind")),
-        api_version: clean(text(owner, "/apiVersion")),
+        namespace: clean(&metadata.namespace),
+        name: clean(&owner.name),
+        kind: clean(&owner.kind),
+        api_version: clean(&owner.api_version),
     })
 }
 
-fn is_exempt(object: &Value) -> bool {
-    annotation(object, WAIT).is_some_and(|value| value.eq_ignore_ascii_case("false"))
+fn is_exempt(metadata: &Metadata) -> bool {
+    metadata.annotations.get(WAIT).is_some_and(|value| value.eq_ignore_ascii_case("false"))
 }
 
 /// How the API serves one kind.
@@ -86,67 +70,28 @@ pub struct Resource {
 }
 
 /// Looks a kind up in the discovery document of its API.
-pub fn find_resource(discovery: &Value, kind: &str) -> Option<Resource> {
-    let resources = list(discovery, "/resources");
-    let resource = resources.iter().find(|one| text(one, "/kind") == kind && !text(one, "/name").contains('/'))?;
-    let plural = text(resource, "/name");
+pub fn find_resource(Discovery { resources }: &Discovery, kind: &str) -> Option<Resource> {
+    let resource = resources.iter().find(|one| one.kind == kind && !one.name.contains('/'))?;
     Some(Resource {
-        plural: plural.to_owned(),
-        is_namespaced: resource.get("namespaced") == Some(&Value::Bool(true)),
-        has_scale: resources.iter().any(|one| text(one, "/name").strip_suffix("/scale") == Some(plural)),
+        plural: resource.name.clone(),
+        is_namespaced: resource.namespaced,
+        has_scale: resources.iter().any(|one| one.name.strip_suffix("/scale") == Some(&resource.name)),
     })
 }
 
-/// Without its pods. `scale` is `Null` for the kinds of `apps/v1`, and for those that have none. `None`: it is deleted.
-pub fn read_workload(owner: &Owner, object: &Value, scale: &Value) -> Option<Workload> {
-    if object.is_null() || object.pointer("/metadata/deletionTimestamp").is_some() {
-        return None;
-    }
-    let is_built_in = owner.api_version == "apps/v1";
-    let desired = match scale {
-        _ if is_built_in => number(object, "/spec/replicas"),
-        Value::Null => None,
-        scale => Some(number(scale, "/spec/replicas").unwrap_or_default()),
-    };
-    let selector = match object.pointer("/spec/selector") {
-        Some(selector) if is_built_in => Vec::from_iter(requirements(selector).iter().map(ToString::to_string)).join(","),
-        _ => text(scale, "/status/selector").to_owned(),
-    };
-    let surge = object.pointer("/spec/strategy/rollingUpdate/maxSurge");
-    let failure = condition(object, "ReplicaFailure").filter(|one| text(one, "/status") == "True");
-    Some(Workload {
-        desired: desired.and_then(|desired| u32::try_from(desired).ok()),
+/// Without its pods. Only an operator's object has a `scale`. `None`: it is being deleted.
+pub fn read_workload(owner: &Owner, object: &objects::Workload, scale: Option<&Scale>) -> Option<Workload> {
+    let objects::Workload { metadata, spec, status } = object;
+    let surge = &spec.strategy.rolling_update.max_surge;
+    let failure = find_condition(&status.conditions, "ReplicaFailure").filter(|failure| failure.is_true());
+    (!metadata.is_terminating()).then(|| Workload {
+        desired: scale.map(|scale| scale.spec.replicas).or(spec.replicas),
         is_stateless: ["Deployment", "ReplicaSet", "ReplicationController", "Rollout"].contains(&owner.kind.as_str()),
-        may_surge: is_built_in && owner.kind == "Deployment" && surge.is_some_and(|surge| surge != 0 && surge != "0%"),
-        is_ordered: text(object, "/spec/podManagementPolicy") == "OrderedReady",
-        is_exempt: is_exempt(object),
-        selector,
-        complaint: failure.map(|failure| clean(text(failure, "/message"))),
+        may_surge: owner.kind == "Deployment" && !surge.is_null() && surge != 0 && surge != "0%",
+        is_ordered: spec.pod_management_policy == "OrderedReady",
+        is_exempt: is_exempt(metadata),
+        selector: scale.map_or_else(|| spec.selector.to_string(), |scale| scale.status.selector.clone()),
+        complaint: failure.map(|failure| clean(&failure.message)),
         ..Workload::default()
     })
-}
-
-/// Whether one of the listed PodDisruptionBudgets selects a pod.
-pub fn has_budget(budgets: &Value, pod: &Pod) -> bool {
-    let mut selectors = list(budgets, "/items").iter().filter_map(|budget| budget.pointer("/spec/selector"));
-    selectors.any(|selector| requirements(selector).iter().all(|one| one.holds(pod.labels.get(&one.key))))
-}
-
-/// The name of the PV of a PVC; it is empty if the PVC is not bound.
-pub fn read_volume_name(claim: &Value) -> &str {
-    text(claim, "/spec/volumeName")
-}
-
-/// Gives pods the rules of their volumes, out of one list with all PVs.
-pub fn add_volumes(pods: &mut [Pod], objects: &Value) {
-    let volumes = list(objects, "/items").iter().filter(|item| text(item, "/kind") == "PersistentVolume");
-    let by_claim =
-        BTreeMap::from_iter(volumes.map(|one| ((text(one, "/spec/claimRef/namespace"), text(one, "/spec/claimRef/name")), one)));
-    for pod in pods {
-        for claim in pod.claims.clone() {
-            if let Some(volume) = by_claim.get(&(pod.namespace.as_str(), claim.as_str())).copied() {
-                add_volume(pod, &claim, volume);
-            }
-        }
-    }
 }

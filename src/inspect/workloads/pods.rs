@@ -1,29 +1,21 @@
 //! What a pod is, what it asks of a Node, and why it is not Ready.
 
-use serde_json::Value;
-
 use super::quantity::read_resources;
 use super::{is_exempt, read_controller};
 use crate::clean::line as clean;
-use crate::inspect::json::{condition, list, map, name, number, require_labels, requirements, text, time};
-use crate::rolling::workloads::{Affinity, Node, Obstacle, Owner, Placement, Pod, PodKind, Resources, Toleration};
+use crate::inspect::objects::{self, Container, ContainerStatus, Selector, Volume, Workload, find_condition, seconds};
+use crate::rolling::workloads::{Affinity, Node, Obstacle, Owner, Placement, Pod, PodKind, Requirement, Resources, Toleration};
 
-const AFFINITY: &str = "/spec/affinity/nodeAffinity/requiredDuringSchedulingIgnoredDuringExecution";
-
-/// The pods of a list, without those that have finished. A StatefulSet's terminating pod stays, because its replacement needs its name.
-pub fn read_pods(pods: &Value) -> Vec<Pod> {
-    let has_finished = |pod: &Value| matches!(text(pod, "/status/phase"), "Succeeded" | "Failed");
-    let holds_name = |pod: &Value| {
-        pod.pointer("/metadata/deletionTimestamp").is_some()
-            && read_controller(pod).is_some_and(|owner| owner.kind == "StatefulSet")
-    };
-    list(pods, "/items").iter().filter(|pod| !has_finished(pod) || holds_name(pod)).map(read_pod).collect()
+/// `None`: it has finished. A StatefulSet's terminating pod stays, because its replacement needs its name.
+pub fn read_pod(pod: objects::Pod) -> Option<Pod> {
+    let holds_name = pod.metadata.is_terminating() && pod.metadata.controller().is_some_and(|owner| owner.kind == "StatefulSet");
+    (!pod.has_finished() || holds_name).then(|| describe_pod(&pod))
 }
 
-/// The pod that a DaemonSet should have on a Node. `None`: it is deleted, exempt, or not scheduled there.
-pub fn expect_daemon(owner: &Owner, daemon_set: &Value, node: &Node) -> Option<Pod> {
-    let template = read_pod(daemon_set.pointer("/spec/template")?);
-    let is_owed = !template.is_exempt && !is_exempt(daemon_set) && daemon_set.pointer("/metadata/deletionTimestamp").is_none();
+/// The pod that a DaemonSet should have on a Node. `None`: it is being deleted, exempt, or not scheduled there.
+pub fn expect_daemon(owner: &Owner, daemon_set: &Workload, node: &Node) -> Option<Pod> {
+    let template = describe_pod(&daemon_set.spec.template);
+    let is_owed = !template.is_exempt && !is_exempt(&daemon_set.metadata) && !daemon_set.metadata.is_terminating();
     (is_owed && template.placement.fits(node)).then(|| Pod {
         name: String::new(),
         target: node.name.clone(),
@@ -33,124 +25,111 @@ pub fn expect_daemon(owner: &Owner, daemon_set: &Value, node: &Node) -> Option<P
     })
 }
 
-fn read_pod(pod: &Value) -> Pod {
-    let controller = read_controller(pod);
+fn describe_pod(pod: &objects::Pod) -> Pod {
+    let objects::Pod { metadata, spec, .. } = pod;
+    let controller = read_controller(metadata);
     let kind = match controller.as_ref().map(|owner| owner.kind.as_str()) {
         None => PodKind::Bare,
         Some("Node") => PodKind::Static,
         Some("DaemonSet") => PodKind::Daemon,
-        Some(_) if matches!(text(pod, "/spec/restartPolicy"), "Never" | "OnFailure") => PodKind::Batch,
+        Some(_) if matches!(spec.restart_policy.as_str(), "Never" | "OnFailure") => PodKind::Batch,
         Some(_) => PodKind::Replica,
     };
-    let ready = condition(pod, "Ready").filter(|ready| text(ready, "/status") == "True");
+    let ready = pod.readiness();
     let (obstacle, why) = if ready.is_some() { Default::default() } else { find_obstacle(pod) };
-    let claims = list(pod, "/spec/volumes").iter().map(|volume| text(volume, "/persistentVolumeClaim/claimName"));
-    let target = pod.pointer(&format!("{AFFINITY}/nodeSelectorTerms/0/matchFields/0/values/0")).and_then(Value::as_str);
+    let claims = spec.volumes.iter().map(|volume| volume.persistent_volume_claim.claim_name.as_str());
+    let target = pod.node_terms().first().and_then(|term| term.match_fields.first()?.values.first());
     Pod {
-        namespace: clean(text(pod, "/metadata/namespace")),
-        name: clean(name(pod)),
-        uid: text(pod, "/metadata/uid").into(),
-        node: clean(text(pod, "/spec/nodeName")),
-        target: clean(target.unwrap_or(text(pod, "/spec/nodeName"))),
+        namespace: clean(&metadata.namespace),
+        name: clean(&metadata.name),
+        uid: metadata.uid.clone(),
+        node: clean(&spec.node_name),
+        target: clean(target.unwrap_or(&spec.node_name)),
         kind,
         controller,
-        labels: map(pod, "/metadata/labels"),
-        is_exempt: is_exempt(pod) || pod.pointer("/spec/priority").and_then(Value::as_i64).is_some_and(i64::is_negative),
-        created: time(pod, "/metadata/creationTimestamp").unwrap_or_default(),
-        ready_since: ready.map(|ready| time(ready, "/lastTransitionTime").unwrap_or_default()),
-        is_terminating: pod.pointer("/metadata/deletionTimestamp").is_some(),
-        finalizers: list(pod, "/metadata/finalizers").iter().filter_map(Value::as_str).map(clean).collect(),
-        crashes: list_statuses(pod).filter_map(read_crashes).max(),
+        labels: metadata.labels.clone(),
+        is_exempt: is_exempt(metadata) || spec.priority < 0,
+        created: seconds(metadata.creation_timestamp),
+        ready_since: ready.map(|ready| seconds(ready.last_transition_time)),
+        is_terminating: metadata.is_terminating(),
+        finalizers: metadata.finalizers.iter().map(|finalizer| clean(finalizer)).collect(),
+        crashes: pod.list_statuses().filter_map(read_crashes).max(),
         obstacle,
         why: clean(&why),
-        start: list_containers(pod).map(measure_start).max().unwrap_or_default(),
-        stop: number(pod, "/spec/terminationGracePeriodSeconds").unwrap_or(30),
+        start: spec.init_containers.iter().chain(&spec.containers).map(measure_start).max().unwrap_or_default(),
+        stop: spec.termination_grace_period_seconds.and_then(|period| period.try_into().ok()).unwrap_or(30),
         claims: claims.filter(|claim| !claim.is_empty()).map(clean).collect(),
         exclusive_claims: vec![],
-        placement: read_placement(pod),
+        placement: read_placement(pod, kind),
         requests: sum_requests(pod),
     }
 }
 
-fn list_containers(pod: &Value) -> impl Iterator<Item = &Value> {
-    list(pod, "/spec/initContainers").iter().chain(list(pod, "/spec/containers"))
-}
-
-fn list_statuses(pod: &Value) -> impl Iterator<Item = &Value> {
-    list(pod, "/status/initContainerStatuses").iter().chain(list(pod, "/status/containerStatuses"))
-}
-
 /// A reboot of the machine ends containers with the reason `Unknown`, which is no crash of theirs.
-fn read_crashes(status: &Value) -> Option<(u32, u64)> {
-    let ended = status.pointer("/lastState/terminated").filter(|ended| text(ended, "/reason") != "Unknown")?;
-    Some((u32::try_from(number(status, "/restartCount")?).unwrap_or(u32::MAX), time(ended, "/finishedAt")?))
+fn read_crashes(status: &ContainerStatus) -> Option<(u32, u64)> {
+    let ended = status.last_state.terminated.as_ref().filter(|ended| ended.reason != "Unknown")?;
+    Some((status.restart_count, seconds(Some(ended.finished_at?))))
 }
 
-fn measure_start(container: &Value) -> u64 {
-    let of = |path: &str| number(container, path).unwrap_or_default();
-    let tries = of("/startupProbe/failureThreshold").saturating_mul(of("/startupProbe/periodSeconds"));
-    tries.saturating_add(of("/startupProbe/initialDelaySeconds")).saturating_add(of("/readinessProbe/initialDelaySeconds"))
+fn measure_start(Container { startup_probe, readiness_probe, .. }: &Container) -> u64 {
+    let tries = startup_probe.failure_threshold.saturating_mul(startup_probe.period_seconds);
+    tries.saturating_add(startup_probe.initial_delay_seconds).saturating_add(readiness_probe.initial_delay_seconds)
 }
 
-fn find_obstacle(pod: &Value) -> (Obstacle, String) {
-    if let Some(scheduled) = condition(pod, "PodScheduled").filter(|one| text(one, "/status") == "False") {
+fn find_obstacle(pod: &objects::Pod) -> (Obstacle, String) {
+    if let Some(scheduled) = find_condition(&pod.status.conditions, "PodScheduled").filter(|one| one.status == "False") {
         // A pod with a nominated Node waits for the pods that it has preempted.
-        let has_no_room = text(scheduled, "/reason") == "Unschedulable" && text(pod, "/status/nominatedNodeName").is_empty();
-        let since = time(scheduled, "/lastTransitionTime").unwrap_or_default();
-        let why = text(scheduled, "/message").split(" preemption: ").next().unwrap_or_default();
-        let obstacle = if has_no_room { Obstacle::Unschedulable(since) } else { Obstacle::NotStarted };
-        return (obstacle, format!("{}: {}", text(scheduled, "/reason"), why.trim_end_matches('.')));
+        let has_no_room = scheduled.reason == "Unschedulable" && pod.status.nominated_node_name.is_empty();
+        let why = scheduled.message.split(" preemption: ").next().unwrap_or_default();
+        let obstacle =
+            if has_no_room { Obstacle::Unschedulable(seconds(scheduled.last_transition_time)) } else { Obstacle::NotStarted };
+        return (obstacle, format!("{}: {}", scheduled.reason, why.trim_end_matches('.')));
     }
-    let unready = || list_statuses(pod).filter(|status| status.get("ready") != Some(&Value::Bool(true)));
+    let unready = || pod.list_statuses().filter(|status| !status.ready);
     if let Some(why) = unready().find_map(explain_failure) {
         return (Obstacle::Failing, why);
     }
-    let Some(running) = unready().find(|status| status.pointer("/state/running").is_some()) else {
-        return match text(pod, "/status/phase") {
-            "Running" => (Obstacle::Starting, "a readiness gate has not passed, or its Node is not Ready".into()),
-            _ => (Obstacle::NotStarted, "its containers have not been created; `kubectl describe pod` shows its events".into()),
-        };
-    };
-    let container = text(running, "/name");
-    if text(pod, "/status/phase") == "Running" && running.get("started") == Some(&Value::Bool(true)) {
-        (Obstacle::Unready, format!("container {container} runs, and its readiness probe has not passed"))
-    } else {
-        (Obstacle::Starting, format!("container {container} is still starting"))
+    let is_running = pod.status.phase == "Running";
+    match unready().find(|status| status.state.running.is_some()) {
+        Some(ContainerStatus { name, started: true, .. }) if is_running => {
+            (Obstacle::Unready, format!("container {name} runs, and its readiness probe has not passed"))
+        }
+        Some(ContainerStatus { name, .. }) => (Obstacle::Starting, format!("container {name} is still starting")),
+        None if is_running => (Obstacle::Starting, "a readiness gate has not passed, or its Node is not Ready".into()),
+        None => (Obstacle::NotStarted, "its containers have not been created; `kubectl describe pod` shows its events".into()),
     }
 }
 
-fn explain_failure(status: &Value) -> Option<String> {
-    let container = text(status, "/name");
-    if let Some(ended) = status.pointer("/state/terminated").or(status.pointer("/lastState/terminated"))
-        && text(ended, "/reason") != "Unknown"
+fn explain_failure(status: &ContainerStatus) -> Option<String> {
+    if let Some(ended) = status.state.terminated.as_ref().or(status.last_state.terminated.as_ref())
+        && ended.reason != "Unknown"
     {
-        let code = ended.get("exitCode").and_then(Value::as_i64).unwrap_or_default();
-        return Some(format!("container {container} has exited with {code} ({})", text(ended, "/reason")));
+        return Some(format!("container {} has exited with {} ({})", status.name, ended.exit_code, ended.reason));
     }
-    let reason = text(status, "/state/waiting/reason");
-    let is_failure = !["", "ContainerCreating", "PodInitializing"].contains(&reason);
-    is_failure.then(|| format!("{reason}: {}", text(status, "/state/waiting/message")))
+    let waiting = status.state.waiting.as_ref()?;
+    let is_failure = !["", "ContainerCreating", "PodInitializing"].contains(&waiting.reason.as_str());
+    is_failure.then(|| format!("{}: {}", waiting.reason, waiting.message))
 }
 
-fn read_placement(pod: &Value) -> Placement {
-    let selector = require_labels(map(pod, "/spec/nodeSelector"));
-    let mut rules = Vec::from_iter((!selector.is_empty()).then(|| Affinity { claim: None, terms: vec![selector] }));
-    let mut terms = read_terms(pod, AFFINITY);
-    // Its controller has put the Node's name in the place of the DaemonSet's own affinity.
-    if read_controller(pod).is_some_and(|owner| owner.kind == "DaemonSet") {
-        terms.clear();
+fn read_placement(pod: &objects::Pod, kind: PodKind) -> Placement {
+    let mut rules = vec![];
+    if !pod.spec.node_selector.is_empty() {
+        rules.push(Affinity { claim: None, terms: vec![Selector::of_labels(&pod.spec.node_selector).list_requirements()] });
     }
-    rules.extend((!terms.is_empty()).then_some(Affinity { claim: None, terms }));
-    let tolerations = list(pod, "/spec/tolerations").iter().map(|one| Toleration {
-        key: text(one, "/key").into(),
-        value: matches!(text(one, "/operator"), "" | "Equal").then(|| text(one, "/value").into()),
-        effect: text(one, "/effect").into(),
+    // A DaemonSet's controller has put the Node's name in the place of the DaemonSet's own affinity.
+    if !pod.node_terms().is_empty() && kind != PodKind::Daemon {
+        rules.push(Affinity { claim: None, terms: read_terms(pod.node_terms()) });
+    }
+    let tolerations = pod.spec.tolerations.iter().map(|one| Toleration {
+        key: one.key.clone(),
+        value: matches!(one.operator.as_str(), "" | "Equal").then(|| one.value.clone()),
+        effect: one.effect.clone(),
     });
     Placement { rules, tolerations: tolerations.collect() }
 }
 
-fn read_terms(object: &Value, path: &str) -> Vec<Vec<crate::rolling::workloads::Requirement>> {
-    let mut terms = Vec::from_iter(list(object, &format!("{path}/nodeSelectorTerms")).iter().map(requirements));
+fn read_terms(terms: &[Selector]) -> Vec<Vec<Requirement>> {
+    let mut terms: Vec<_> = terms.iter().map(Selector::list_requirements).collect();
     for requirement in terms.iter_mut().flatten() {
         (requirement.key, requirement.values) =
             (clean(&requirement.key), requirement.values.iter().map(|one| clean(one)).collect());
@@ -158,20 +137,33 @@ fn read_terms(object: &Value, path: &str) -> Vec<Vec<crate::rolling::workloads::
     terms
 }
 
-/// Gives a pod what the PV of one of its PVCs asks for.
-pub fn add_volume(pod: &mut Pod, claim: &str, volume: &Value) {
-    let is_shared = |mode: &Value| mode == "ReadWriteMany" || mode == "ReadOnlyMany";
-    if !list(volume, "/spec/accessModes").iter().any(is_shared) {
-        pod.exclusive_claims.push(claim.to_owned());
+/// What a PV asks of the pods that mount it.
+pub struct VolumeRules {
+    is_exclusive: bool,
+    terms: Vec<Vec<Requirement>>,
+}
+
+impl VolumeRules {
+    pub fn read(Volume { spec, .. }: &Volume) -> Self {
+        let is_shared = spec.access_modes.iter().any(|mode| mode == "ReadWriteMany" || mode == "ReadOnlyMany");
+        Self { is_exclusive: !is_shared, terms: read_terms(&spec.node_affinity.required.node_selector_terms) }
     }
-    let terms = read_terms(volume, "/spec/nodeAffinity/required");
-    pod.placement.rules.extend((!terms.is_empty()).then(|| Affinity { claim: Some(claim.to_owned()), terms }));
+
+    /// `claim` is the pod's PVC that is bound to the PV.
+    pub fn add_to(&self, pod: &mut Pod, claim: &str) {
+        if self.is_exclusive {
+            pod.exclusive_claims.push(claim.to_owned());
+        }
+        if !self.terms.is_empty() {
+            pod.placement.rules.push(Affinity { claim: Some(claim.to_owned()), terms: self.terms.clone() });
+        }
+    }
 }
 
 /// Init containers are left out, so the sum may be too small, and never too large.
-fn sum_requests(pod: &Value) -> Resources {
+fn sum_requests(pod: &objects::Pod) -> Resources {
     let mut sum = Resources::new();
-    for (name, amount) in list(pod, "/spec/containers").iter().flat_map(|one| read_resources(one, "/resources/requests")) {
+    for (name, amount) in pod.spec.containers.iter().flat_map(|one| read_resources(&one.resources.requests)) {
         let total = sum.entry(name).or_default();
         *total = total.saturating_add(amount);
     }

@@ -1,12 +1,10 @@
 //! Kubernetes' quantities, such as `250m` and `1.5Gi`.
 
-use serde_json::Value;
-
-use crate::inspect::json::map;
+use crate::inspect::objects::Labels;
 use crate::rolling::workloads::Resources;
 
-pub(super) fn read_resources(object: &Value, path: &str) -> Resources {
-    map(object, path).into_iter().filter_map(|(name, amount)| Some((name, parse_thousandths(&amount)?))).collect()
+pub(super) fn read_resources(amounts: &Labels) -> Resources {
+    amounts.iter().filter_map(|(name, amount)| Some((name.clone(), parse_thousandths(amount)?))).collect()
 }
 
 fn parse_thousandths(text: &str) -> Option<u128> {

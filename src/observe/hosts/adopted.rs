@@ -5,6 +5,7 @@ use crate::apply::NodeInputs;
 use crate::clean;
 use crate::cluster::Hardening;
 use crate::diagnostic::Diagnostic;
+use crate::inspect::objects::{Listing, Service};
 use crate::inspect::{Differences, Query};
 use crate::recorded::{Migration, State};
 use crate::run::Env;
@@ -48,21 +49,25 @@ pub(crate) async fn check_admission(env: &Env, state: &State, inputs: &NodeInput
     }
     let live = env.reach_hosts(state, inputs);
     let Some(slot) = live.fleet.ready_control_planes.iter().find(|slot| report.facts.contains_key(*slot)) else { return };
-    let answer = match live.ask(Query::Admitted, slot).await {
-        Ok(answer) => answer,
+    let exposed = Listing::all("/api/v1/services", |Service { metadata, spec }| {
+        (!spec.external_ips.is_empty()).then(|| clean::line(&format!("{}/{}", metadata.namespace, metadata.name)))
+    });
+    let api = live.api_through([slot]);
+    let (answer, services) = match futures::try_join!(live.ask(Query::Admitted, slot), api.list(exposed)) {
+        Ok(answers) => answers,
         Err(error) => {
             let what = format!("it is unknown whether the new rules of [hardening] admit the running workloads: {}", error.cause);
             return report.errors.push(Diagnostic::new(what).next("fix that, then run the same command again"));
         }
     };
-    let list = |kind: &str| Vec::from_iter(answer.lines().filter_map(|line| line.strip_prefix(kind)).map(clean::line));
-    for namespace in list("namespace ").iter().filter(|_| checks_pods) {
+    let namespaces = answer.lines().filter_map(|line| line.strip_prefix("namespace ")).map(clean::line);
+    for namespace in namespaces.filter(|_| checks_pods) {
         let what = format!("hardening.pod_security would refuse pods of the namespace {namespace} when they are created again");
         let next =
-            format!("exempt it:  kubectl label namespace {} pod-security.kubernetes.io/enforce=privileged", word(namespace));
+            format!("exempt it:  kubectl label namespace {} pod-security.kubernetes.io/enforce=privileged", word(&namespace));
         report.errors.push(Diagnostic::new(what).next(next));
     }
-    for service in list("service ").iter().filter(|_| checks_services) {
+    for service in services.iter().filter(|_| checks_services) {
         report.warnings.push(format!("the Service {service} keeps its externalIPs, but cannot be created with them again"));
     }
 }

@@ -157,10 +157,16 @@ async fn planned(env: &Env, site: &LiveCluster, request: &CaRequest) -> Result<(
 
 /// The first API server that answers tells it. One may be away, as a killed run has left it.
 pub(crate) async fn followers(site: &LiveCluster, generation: u32) -> Result<OldCa, OperationError> {
-    match site.ask_first(Query::OldCa(generation), |_| false).await {
-        Ok((_, said)) => Ok(OldCa::parse(&said)),
-        Err(mut errors) => errors.pop().map_or_else(|| Ok(OldCa::parse("")), |error| Err(OperationError::Node(Box::new(error)))),
-    }
+    let said = match site.ask_first(Query::OldCa(generation), |_| false).await {
+        Ok((_, said)) => said,
+        Err(mut errors) => return errors.pop().map_or(Ok(OldCa::default()), |error| Err(OperationError::Node(Box::new(error)))),
+    };
+    let (old, since) = OldCa::parse(&said);
+    let (mut workloads, mut nodes) = (OldCa::list_workloads(since), OldCa::list_nodes(since));
+    site.api().read(vec![&mut workloads, &mut nodes]).await.map_err(|error| OperationError::Node(Box::new(error)))?;
+    workloads.items.sort();
+    workloads.items.dedup();
+    Ok(OldCa { workloads: workloads.items, nodes: nodes.items, ..old })
 }
 
 /// Whoever trusts only the old CA loses the API in the next phase.

@@ -9,6 +9,7 @@ use tokio_util::sync::CancellationToken;
 use crate::bootstrap::{Connection, EtcdWork, Events, NodeError, NodeEvent, NodeReader, Nodes};
 use crate::clock::{Clock, Ids};
 use crate::cluster::{KubernetesVersion, Platform};
+use crate::inspect::Write;
 use crate::recipe::Fleet;
 use crate::recorded::NodePhase;
 use crate::run::{Env, MakeNodes, OperationError};
@@ -68,7 +69,7 @@ impl SavingNodes {
         let site = LiveCluster {
             store: self.store.clone(),
             state: Arc::unwrap_or_clone(self.recorder.state()),
-            connection: Connection { nodes: Arc::clone(&self.nodes), fleet },
+            connection: Connection { nodes: Arc::clone(&self.nodes), fleet, clock: Arc::clone(&self.clock) },
             unready: vec![],
         };
         let why = match self.next {
@@ -154,7 +155,7 @@ impl Nodes for SavingNodes {
         self.nodes.etcd(work, slot, fleet, events).await
     }
 
-    async fn permit_edit(&self, slot: &str) -> Result<(), NodeError> {
-        self.nodes.permit_edit(slot).await
+    async fn write(&self, write: Write, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        self.nodes.write(write, slot, fleet).await
     }
 }

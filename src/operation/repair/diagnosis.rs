@@ -11,7 +11,7 @@ use crate::bootstrap::Connection;
 use crate::cluster::Role;
 use crate::desired::machines::node_name;
 use crate::health::Evidence;
-use crate::inspect::{Flapping, Look, Query, find_flapping};
+use crate::inspect::{Flapping, Look, Query, find_flapping, list_kubelet_events};
 use crate::observe::installed::{compare_files, list_comparable};
 use crate::observe::scaling;
 use crate::observed::{Alteration, Subject};
@@ -84,7 +84,12 @@ pub(super) async fn find_causes(
 async fn date_flapping(live: &Connection, machines: &mut [MachineHealth]) {
     let working = machines.iter().find(|machine| machine.role == Role::ControlPlane && machine.works());
     let Some(plane) = working.map(|machine| machine.slot.clone()) else { return };
-    let flapping = find_flapping(&live.query(Query::Flapping, &plane).await.unwrap_or_default());
+    let mut events = list_kubelet_events();
+    // Without them the wait begins with the last outage, which replaces no machine too early.
+    if live.api_through([plane]).read(vec![&mut events]).await.is_err() {
+        return;
+    }
+    let flapping = find_flapping(&events);
     for machine in machines {
         if let (Some(Flapping { outages, since: first }), Some((Fault::Unhealthy { since: Some(since) }, why))) =
             (flapping.get(node_name(&machine.instance)), &mut machine.fault)

@@ -153,17 +153,20 @@ async fn ask_cluster(live: &Connection, machines: &mut [MachineHealth]) -> Resul
     if !count_votes(&members).is_kept() {
         return Ok(Fact::Known(false));
     }
-    for slot in planes {
-        let Some(nodes) = live.ask(Query::Nodes, &slot).await.ok().and_then(|json| inspect::nodes(&json).ok()) else { continue };
-        let nodes = BTreeMap::from_iter(nodes.iter().map(|node| (node.name.as_str(), node)));
-        for machine in machines {
-            let name = node_name(&machine.instance);
-            let (node, member) = (nodes.get(name).copied(), members.iter().find(|member| member.name == name));
-            add_cluster_view(machine, node, member);
-        }
-        return Ok(Fact::Known(true));
+    if planes.is_empty() {
+        return Ok(Fact::Unknown(NO_API.into()));
     }
-    Ok(Fact::Unknown(NO_API.into()))
+    let nodes = match live.api_through(planes).list(inspect::list_nodes()).await {
+        Ok(nodes) => nodes,
+        Err(error) => return Ok(Fact::Unknown(format!("{NO_API}: {}", error.cause))),
+    };
+    let nodes = BTreeMap::from_iter(nodes.iter().map(|node| (node.name.as_str(), node)));
+    for machine in machines {
+        let name = node_name(&machine.instance);
+        let (node, member) = (nodes.get(name).copied(), members.iter().find(|member| member.name == name));
+        add_cluster_view(machine, node, member);
+    }
+    Ok(Fact::Known(true))
 }
 
 /// An alarm makes etcdctl call every member unhealthy, and no new machine would clear it.

@@ -1,20 +1,19 @@
-//! The warnings of a dry run about the pods that its drains would evict. Only here are the pods of the whole cluster listed.
+//! The warnings of a dry run about the pods that its drains would evict. It takes the pods of the whole cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
-
-use serde_json::Value;
 
 use crate::cluster::rolling::SingleReplicas;
 use crate::cluster::scaling::{CAPACITY_TYPE, name_capacity_type};
 use crate::cluster::{Cluster, InstanceGroup, Role};
 use crate::desired::machines::node_name;
-use crate::inspect::{Query, workloads as parse};
+use crate::inspect::objects::{Listing, Pod, Volume};
+use crate::inspect::workloads::{self as parse, VolumeRules};
 use crate::observed::{MachineType, Observed};
 use crate::recorded::State;
 use crate::rolling::workloads::forecast::{Outlook, list_warnings};
 use crate::rolling::workloads::{Node, Resources, Taint};
 use crate::run::Env;
-use crate::run::control_plane::ask;
+use crate::run::control_plane::{connect, open_api};
 
 const ZONE: &str = "topology.kubernetes.io/zone";
 const MACHINE_TYPE: &str = "node.kubernetes.io/instance-type";
@@ -60,20 +59,29 @@ async fn read_outlook(
     spec: &Cluster,
     drained: Drained,
 ) -> Result<Outlook, String> {
-    let list = async |query: Query| {
-        let json = ask(env, state, Some(observed), query, 120).await?;
-        serde_json::from_str::<Value>(&json).map_err(|error| format!("kubectl get: {error}"))
-    };
-    let mut pods = parse::read_pods(&list(Query::Pods).await?);
+    let api = open_api(&connect(env, state, Some(observed)).await?, Some(observed), 120).await?;
+    let mut pods = api.list(Listing::all(Pod::PATH, parse::read_pod)).await.map_err(|error| error.cause)?;
     if pods.is_empty() {
         return Ok(Outlook::default());
     }
-    let objects = list(Query::Volumes).await?;
-    parse::add_volumes(&mut pods, &objects);
+    let mut nodes = parse::list_nodes();
+    let mut volumes = Listing::all(Volume::PATH, |volume: Volume| {
+        let rules = VolumeRules::read(&volume);
+        Some(((volume.spec.claim_ref.namespace, volume.spec.claim_ref.name), rules))
+    });
+    api.read(vec![&mut nodes, &mut volumes]).await.map_err(|error| error.cause)?;
+    let by_claim = BTreeMap::from_iter(volumes.items);
+    for pod in &mut pods {
+        for claim in pod.claims.clone() {
+            if let Some(rules) = by_claim.get(&(pod.namespace.clone(), claim.clone())) {
+                rules.add_to(pod, &claim);
+            }
+        }
+    }
     let name_nodes = |instances: BTreeSet<String>| BTreeSet::from_iter(instances.iter().map(|one| node_name(one).to_owned()));
     let surging = spec.groups.iter().filter(|group| group.rolling_update.single_replicas == SingleReplicas::Surge);
     let mut outlook = Outlook {
-        nodes: parse::read_nodes(&objects),
+        nodes: nodes.items,
         pods,
         leaving: name_nodes(drained.leaving),
         returning: name_nodes(drained.returning),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use crate::apply::{NodeInputs, addresses, fleet_of};
-use crate::bootstrap::{Connection, Nodes};
+use crate::bootstrap::{Api, Connection, NodeError, Nodes};
 use crate::cloud::Cloud;
 use crate::cluster::{InstanceGroup, KubernetesVersion, Role};
 use crate::desired::ResourceId;
@@ -28,6 +28,8 @@ pub(crate) struct Seen {
     pub records: Vec<RecordSet>,
     /// `None`: no API server could be asked.
     pub nodes: Option<Vec<SeenNode>>,
+    /// Why there are no `nodes`, although an API server is ready.
+    pub unlisted: Option<String>,
     /// By slot, why the API server of a control plane does not answer.
     pub silent: BTreeMap<String, String>,
     pub etcd: Option<Etcd>,
@@ -79,7 +81,7 @@ pub(crate) struct Memory {
     pub has_taken_back: bool,
 }
 
-/// Seconds for which what is known of budgets is good enough; it takes the pods of their namespaces to know it.
+/// Seconds for which what is known of budgets is good enough; it takes their pods to know it.
 const BUDGETS: Time = 15;
 
 pub(crate) struct Observer<'a> {
@@ -95,6 +97,7 @@ impl Observer<'_> {
         Connection {
             nodes: Arc::clone(&self.nodes),
             fleet: Arc::new(fleet_of(state, &self.inputs, &addresses(state, instances))),
+            clock: Arc::clone(&self.env.clock),
         }
     }
 
@@ -116,31 +119,23 @@ impl Observer<'_> {
         let budgets = (rollout.to.is_some() || !rollout.behind.is_empty()) && (memory.asked.is_none() || (going && stale));
         let is_selected = rollout.cluster.groups_of(Role::ControlPlane).any(|group| is_selected(rollout, group));
         let control = (is_selected || rollout.is_in_place()) && !rollout.cluster.has_etcd_apart();
-        let (mut nodes, mut etcd) = (None, None);
-        let ask_cluster = async {
-            for slot in &answering {
-                let (seen, members, kept) = futures::join!(
-                    live.query(Query::Nodes, slot),
-                    async { if control { Some(live.query(Query::Etcd, slot).await) } else { None } },
-                    async { if budgets { Some(live.query(Query::Budgets, slot).await) } else { None } },
-                );
-                nodes = seen.and_then(|json| inspect::nodes(&json)).ok();
-                etcd = members.and_then(Result::ok).map(|text| Etcd::parse(&text)).filter(|etcd| etcd.members.is_some());
-                if let Some(Ok(kept)) = kept.map(|kept| kept.and_then(|text| inspect::kept(&text))) {
+        let api = live.api_through(&answering);
+        let members = if control { answering.as_slice() } else { &[] };
+        let (listed, etcd, versions) = futures::join!(
+            list_cluster(&api, budgets),
+            ask_etcd(&live, members.iter().chain(&live.fleet.etcd_machines).collect()),
+            self.ask_versions(rollout, state, &answering, &live)
+        );
+        let (nodes, unlisted) = match listed {
+            Ok((nodes, kept)) => {
+                if let Some(kept) = kept {
                     (memory.kept, memory.asked) = (kept, Some(now));
                 }
-                if nodes.is_some() && (etcd.is_some() || !control) {
-                    break;
-                }
+                (Some(nodes), None)
             }
+            Err(_) if answering.is_empty() => (None, None),
+            Err(error) => (None, Some(format!("the Nodes or the PodDisruptionBudgets cannot be listed: {}", error.cause))),
         };
-        let ((), versions) = futures::join!(ask_cluster, self.ask_versions(rollout, state, &answering, &live));
-        for slot in &live.fleet.etcd_machines {
-            if etcd.is_none() {
-                etcd =
-                    live.query(Query::Etcd, slot).await.ok().map(|text| Etcd::parse(&text)).filter(|etcd| etcd.members.is_some());
-            }
-        }
         if etcd.iter().flat_map(|etcd| etcd.members.iter().flatten()).any(inspect::Member::is_only_full) {
             return Err(OperationError::Refused(vec![inspect::full_etcd(&state.cluster)]));
         }
@@ -148,7 +143,7 @@ impl Observer<'_> {
             memory.members_listed = Some(now);
         }
         let cannot_forward = self.check_forwarding(rollout, &answering, &live, memory).await;
-        Ok(Seen { instances, records, nodes, silent, etcd, kept: memory.kept.clone(), versions, cannot_forward })
+        Ok(Seen { instances, records, nodes, unlisted, silent, etcd, kept: memory.kept.clone(), versions, cannot_forward })
     }
 
     async fn ask_versions(
@@ -211,6 +206,27 @@ impl Observer<'_> {
         }
         Ok((answering, silent))
     }
+}
+
+async fn list_cluster(api: &Api, with_budgets: bool) -> Result<(Vec<SeenNode>, Option<Vec<Kept>>), NodeError> {
+    if !with_budgets {
+        return Ok((api.list(inspect::list_nodes()).await?, None));
+    }
+    let (mut nodes, mut budgets) = (inspect::list_nodes(), inspect::list_exhausted_budgets());
+    api.read(vec![&mut nodes, &mut budgets]).await?;
+    api.read(budgets.items.iter_mut().map(|pods| pods as _).collect()).await?;
+    Ok((nodes.items, Some(Kept::merge(budgets.items.into_iter().flat_map(|pods| pods.items)))))
+}
+
+/// As the first of these machines sees it that lists the members.
+async fn ask_etcd(live: &Connection, slots: Vec<&String>) -> Option<Etcd> {
+    for slot in slots {
+        let etcd = live.query(Query::Etcd, slot).await.ok().map(|text| Etcd::parse(&text));
+        if etcd.as_ref().is_some_and(|etcd| etcd.members.is_some()) {
+            return etcd;
+        }
+    }
+    None
 }
 
 /// Slots of control planes that have an API server, and run.

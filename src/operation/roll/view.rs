@@ -47,6 +47,7 @@ pub(crate) fn view(rollout: &Rollout, state: &State, seen: &Seen, memory: &mut M
     let mut view = View {
         now,
         groups: groups.collect(),
+        unlisted: seen.unlisted.clone(),
         abort: rollout.request.abort,
         is_paused: false,
         force: rollout.request.force,

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use super::{CertificateEnd, NodeRow};
 use crate::cluster::{Cni, NodeLabels};
-use crate::inspect::{Flapping, LocalVolume, Look, Manifests, Member, SeenNode, SeenPod, Stuck, Vitals};
+use crate::inspect::{Flapping, LocalVolume, Look, Manifests, Member, SandboxFailure, SeenNode, SeenPod, Stuck, Vitals};
 use crate::observed::{Installed, Observed};
 use crate::recipe::Fleet;
 use crate::recorded::State;
@@ -49,14 +49,15 @@ pub(super) struct ApiServers {
 #[derive(Default)]
 pub(super) struct Answers {
     pub nodes: Option<Vec<SeenNode>>,
+    /// Those of the system, and the user's that are Pending on a Node.
     pub pods: Vec<SeenPod>,
     /// Why the Nodes or the pods were not listed.
     pub errors: Vec<String>,
     pub vitals: Vitals,
     pub stuck: Stuck,
-    /// As [`crate::inspect::Query::Refusals`] and [`crate::inspect::Query::Sandboxes`] have answered.
+    /// As [`crate::inspect::Query::Refusals`] has answered.
     pub refusals: String,
-    pub sandboxes: String,
+    pub sandboxes: Vec<SandboxFailure>,
     pub labels: Option<NodeLabels>,
     pub volumes: Vec<LocalVolume>,
     pub manifests: Vec<(String, Manifests)>,

@@ -10,7 +10,7 @@ use crate::inspect::{AddOn, CLOCK_LIMIT, Leader, SeenNode, SeenPod, Vitals};
 use crate::suggestion::Suggest;
 
 /// Namespaces of what kubewright installs: kubeadm's pods, and those of pod networks.
-const SYSTEM: [&str; 2] = ["kube-system", "kube-flannel"];
+pub const SYSTEM: [&str; 2] = ["kube-system", "kube-flannel"];
 const STATIC: [&str; 4] = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
 /// Age of a lease at which the machine is asked itself: the API calls a node NotReady no sooner.
 const LATE: f64 = 40.0;

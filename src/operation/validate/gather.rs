@@ -8,8 +8,12 @@ use futures::future::join_all;
 use super::certificates::ends;
 use super::evidence::{Answers, ApiServers, Evidence};
 use super::{Examination, findings};
-use crate::cluster::{Platform, Role};
-use crate::inspect::{self, Etcd, Look, Manifests, Member, Query, SeenPod, Stuck, Vitals};
+use crate::bootstrap::Api;
+use crate::cluster::{NodeLabels, Platform, Role};
+use crate::inspect::objects::{Listing, Pod, Reading};
+use crate::inspect::{
+    self, Etcd, Look, Manifests, Member, Query, SandboxEvents, SeenPod, Stuck, StuckLists, VitalLists, Vitals, VolumeLists,
+};
 use crate::observe::installed;
 use crate::observe::unreachable::refuse_blind;
 use crate::remedy::Fact;
@@ -97,37 +101,20 @@ impl Examination<'_> {
     async fn ask_api(&self, answering: &[String]) -> Answers {
         let mut all = Answers::default();
         let Some(slot) = answering.first() else { return all };
-        let ask = |query| self.live.query(query, slot);
-        // They share one connection.
-        let (nodes, pods, vitals) = futures::join!(ask(Query::Nodes), ask(Query::Pods), ask(Query::Vitals));
-        all.nodes = nodes.and_then(|json| inspect::nodes(&json)).map_err(|error| all.errors.push(error)).ok();
-        all.pods = pods.and_then(|json| inspect::pods(&json)).map_err(|error| all.errors.push(error)).unwrap_or_default();
-        all.vitals = vitals.map(|text| Vitals::parse(&text)).unwrap_or_default();
-        // A large cluster has many Events of pods.
-        if all.pods.iter().any(SeenPod::is_being_created) {
-            all.sandboxes = all.read(ask(Query::Sandboxes).await, "the start of pods");
-        }
+        let api = self.live.api_through(answering);
+        read_nodes_and_pods(&api, &mut all).await;
+        let vitals = self.live.query(Query::Vitals, slot).await.unwrap_or_default();
+        all.vitals = Vitals::parse(&vitals);
+        read_lists(&api, &mut all, VitalLists::beside(&vitals)).await;
         let with_pods: Vec<&String> = answering.iter().chain(&self.live.fleet.etcd_machines).collect();
-        let (stuck, refusals, labels, volumes, flapping, manifests) = futures::join!(
-            ask(Query::Stuck),
-            ask(Query::Refusals),
-            ask(Query::NodeLabels),
-            ask(Query::Volumes),
-            ask(Query::Flapping),
+        let (refusals, manifests) = futures::join!(
+            self.live.query(Query::Refusals, slot),
             join_all(with_pods.iter().map(|slot| self.live.query(Query::Manifests, slot))),
         );
-        all.stuck = Stuck::parse(&all.read(stuck, "APIServices and Terminating objects"));
         all.refusals = all.read(refusals, "the admission of pods");
         if let Some(cause) = inspect::find_undecided_dry_run(&all.refusals).map(str::to_owned) {
             all.note_unchecked("the admission of pods", &cause);
         }
-        let labels = all.read(labels, "the labels of Nodes");
-        all.labels = inspect::node_labels(&labels);
-        if all.labels.is_none() && !labels.is_empty() {
-            all.note_unchecked("the labels of Nodes", "their list is incomplete");
-        }
-        all.volumes = all.read(volumes.and_then(|json| inspect::local_volumes(&json)), "local PVs");
-        all.flapping = inspect::find_flapping(&all.read(flapping, "earlier outages of Nodes"));
         for (slot, answer) in with_pods.into_iter().zip(manifests) {
             let manifests = Manifests::parse(&all.read(answer, &format!("the static pods of {slot}")));
             if let Some(machine) = self.live.fleet.machines.get(slot) {
@@ -163,6 +150,61 @@ impl Examination<'_> {
             }
         }
         None
+    }
+}
+
+/// Of the user's pods, only those that have a Node and are still Pending say something about the cluster.
+async fn read_nodes_and_pods(api: &Api, all: &mut Answers) {
+    match api.list(inspect::list_nodes()).await {
+        Ok(nodes) => {
+            all.labels = Some(NodeLabels(nodes.iter().map(|node| (node.name.clone(), node.labels.clone())).collect()));
+            all.nodes = Some(nodes);
+        }
+        Err(error) => all.errors.push(format!("the Nodes cannot be listed: {}", error.cause)),
+    }
+    let of_system = findings::SYSTEM.map(|namespace| Listing::all(Pod::path_in(namespace), SeenPod::read));
+    let of_user =
+        Listing::all(Pod::PATH, |pod| SeenPod::read(pod).filter(|pod| !findings::SYSTEM.contains(&pod.namespace.as_str())));
+    let mut pods = Vec::from(of_system);
+    pods.push(of_user.with_fields("status.phase=Pending,spec.nodeName!="));
+    match api.read(pods.iter_mut().map(|pods| pods as _).collect()).await {
+        Ok(_) => all.pods = pods.into_iter().flat_map(|pods| pods.items).collect(),
+        Err(error) => all.errors.push(format!("the pods cannot be listed: {}", error.cause)),
+    }
+}
+
+/// Each check has a call of its own, so that a list that fails hides no other.
+async fn read_lists(api: &Api, all: &mut Answers, mut vitals: VitalLists) {
+    if all.fill(api, vitals.readings(), "Leases, add-ons and certificate requests").await {
+        all.vitals.add_objects(vitals);
+    }
+    // A large cluster has many Events of pods.
+    if all.pods.iter().any(SeenPod::is_being_created) {
+        let mut events = SandboxEvents::about(&all.pods);
+        if all.fill(api, events.readings(), "the start of pods").await {
+            all.sandboxes = events.find_failures(&all.pods);
+        }
+    }
+    let (mut services, mut objects) = (Stuck::list_api_services(), StuckLists::default());
+    if all.fill(api, vec![&mut services], "APIServices").await {
+        all.stuck.api_services = services.items;
+    }
+    if all.fill(api, objects.readings(), "Terminating objects").await {
+        all.stuck.add_objects(&objects);
+    }
+    let (mut volumes, mut events) = (VolumeLists::default(), inspect::list_kubelet_events());
+    if all.fill(api, volumes.readings(), "local PVs").await {
+        all.volumes = volumes.find_local();
+    }
+    if all.fill(api, vec![&mut events], "earlier outages of Nodes").await {
+        all.flapping = inspect::find_flapping(&events);
+    }
+}
+
+impl Answers {
+    /// Returns whether the lists are whole. If not, their subject is noted as unchecked.
+    async fn fill(&mut self, api: &Api, readings: Vec<&mut dyn Reading>, subject: &str) -> bool {
+        api.read(readings).await.inspect_err(|error| self.note_unchecked(subject, &error.cause)).is_ok()
     }
 }
 

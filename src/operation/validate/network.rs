@@ -7,7 +7,7 @@ use futures::StreamExt as _;
 
 use super::{Examination, NodeRow, Validation};
 use crate::diagnostic::Diagnostic;
-use crate::inspect::Query;
+use crate::inspect::{Query, Write};
 
 /// The last three are those of a dual-stack cluster.
 const WAYS: [&str; 6] = ["address", "service", "name", "IPv6 address", "IPv6 service", "IPv6 name"];
@@ -23,7 +23,7 @@ impl Examination<'_> {
         let names: Vec<String> = (1..=rows.len()).map(|n| format!("probe-{n}")).collect();
         let probes = names.iter().cloned().zip(rows.iter().map(|row| row.node().to_owned())).collect();
         let mut problems = vec![];
-        match self.live.query(Query::Probes(probes), &plane.slot).await {
+        match self.live.write(Write::Probes(probes), &plane.slot).await.map_err(|error| error.cause) {
             Err(why) => problems.push(format!("the network test pods cannot be created: {why}")),
             Ok(listed) => {
                 let mut started = vec![];
@@ -45,7 +45,7 @@ impl Examination<'_> {
             }
         }
         validation.problems.extend(problems.into_iter().map(Diagnostic::new));
-        if let Err(why) = self.live.query(Query::Probes(vec![]), &plane.slot).await {
+        if let Err(why) = self.live.write(Write::Probes(vec![]), &plane.slot).await.map_err(|error| error.cause) {
             let what = format!("the network test pods could not be deleted: {why}");
             validation.problems.push(Diagnostic::new(what).next("kubectl delete namespace kubewright-network"));
         }

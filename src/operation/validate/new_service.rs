@@ -3,14 +3,15 @@
 use super::{Examination, Validation};
 use crate::clean;
 use crate::diagnostic::Diagnostic;
-use crate::inspect::{Query, Vitals};
+use crate::inspect::{Vitals, Write};
 
 impl Examination<'_> {
     /// Any other problem may be the cause, so it runs only without one.
     pub(super) async fn try_new_service(&self, validation: &mut Validation) {
         let is_due = validation.is_valid() && validation.vitals.dns.as_ref().is_some_and(|dns| dns.answered);
         let Some(slot) = self.live.fleet.ready_control_planes.first().filter(|_| is_due) else { return };
-        let answer = self.live.query(Query::NewService, slot).await.unwrap_or_else(|why| format!("create failed {why}"));
+        let answer =
+            self.live.write(Write::NewService, slot).await.unwrap_or_else(|error| format!("create failed {}", error.cause));
         let find_failure =
             |step: &str| answer.lines().find_map(|line| line.strip_prefix(step)?.strip_prefix(" failed ")).map(clean::line);
         validation

@@ -3,7 +3,7 @@
 use super::NodeRow;
 use super::evidence::Evidence;
 use crate::diagnostic::Diagnostic;
-use crate::inspect::{Culprit, SandboxFailure, find_sandbox_failures};
+use crate::inspect::{Culprit, SandboxFailure};
 use crate::shell::word;
 
 impl Evidence<'_> {
@@ -25,7 +25,7 @@ impl Evidence<'_> {
     }
 
     fn list_sandbox_failures(&self, culprit: Culprit) -> impl Iterator<Item = (&NodeRow, SandboxFailure)> {
-        let failures = find_sandbox_failures(&self.cluster.sandboxes, &self.cluster.pods).into_iter();
+        let failures = self.cluster.sandboxes.iter().cloned();
         failures.filter(move |failure| failure.culprit == culprit).filter_map(|failure| {
             Some((self.rows.iter().find(|row| row.node() == failure.node && row.ready && row.cause.is_none())?, failure))
         })

@@ -46,13 +46,12 @@ impl Evidence<'_> {
     fn warn_of_stuck(&self) -> Vec<String> {
         /// A dead Node leaves all of its pods.
         const NAMED: usize = 5;
-        let Stuck { api_services, nodes, others, unlisted } = &self.cluster.stuck;
-        let unlisted = unlisted.iter().map(|what| format!("{what} could not be checked: the API server did not list them"));
+        let Stuck { api_services, nodes, others } = &self.cluster.stuck;
         let nodes = if self.has_failing_pods() { &[][..] } else { nodes };
         let named = api_services.iter().chain(nodes).chain(others.iter().take(NAMED));
         let named = named.map(|problem| format!("{}; see `{}`", problem.what, problem.advice()));
         let unnamed = others.len().saturating_sub(NAMED);
-        unlisted.chain(named).chain((unnamed > 0).then(|| format!("more objects are stuck in Terminating: {unnamed}"))).collect()
+        named.chain((unnamed > 0).then(|| format!("more objects are stuck in Terminating: {unnamed}"))).collect()
     }
 }
 

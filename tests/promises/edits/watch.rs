@@ -222,6 +222,11 @@ impl Nodes for Machines {
         self
     }
 
+    async fn write(&self, write: kubewright::inspect::Write, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        self.enter(slot, &fleet).await?;
+        self.inner.write(write, slot, fleet).await
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         let machine = fleet.machines.get(slot).ok_or_else(|| failure(slot, "there is no machine in this slot"))?;
         if task.is_on_machine() {

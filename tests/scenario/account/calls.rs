@@ -33,6 +33,10 @@ impl Nodes for Machines {
         self.fake.reader()
     }
 
+    async fn write(&self, write: kubewright::inspect::Write, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        self.fake.write(write, slot, fleet).await
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         if let (NodeTask::Prepare, Some(machine)) = (task, fleet.machines.get(slot)) {
             let machine_type = &fleet.group_of(machine).unwrap().launch().unwrap().machine_type;

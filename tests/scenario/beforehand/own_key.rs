@@ -36,6 +36,10 @@ impl Nodes for Machines {
         self
     }
 
+    async fn write(&self, write: kubewright::inspect::Write, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        self.fake.write(write, slot, fleet).await
+    }
+
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
         self.fake.run(task, slot, fleet, events).await
     }

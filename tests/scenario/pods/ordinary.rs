@@ -177,7 +177,7 @@ async fn a_wait_reads_only_the_drained_nodes_pods_and_their_owners() {
     let _ = world.enter(&format!("delete instance {node} --yes")).await.expect(0);
     let paths = world.kube(|kube| kube.paths.clone());
     assert!(paths.iter().any(|path| path.ends_with("deployments/web")), "{paths:?}");
-    let is_wide = |path: &&String| path.ends_with("pods") || path.ends_with("Selector=") || path.contains("far");
+    let is_wide = |path: &&String| path.contains("pods?limit") || path.contains("far");
     assert_eq!(paths.iter().find(is_wide), None);
 }
 

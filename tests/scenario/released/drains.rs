@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use kubewright::inspect::workloads::read_receipts;
+use kubewright::inspect::objects::Reading;
+use kubewright::inspect::workloads::get_receipts;
 use kubewright::plan::action::Work;
 use kubewright::plan::document::Document;
 use serde_json::json;
@@ -20,7 +21,9 @@ fn read(name: &str) -> Vec<u8> {
 #[tokio::test(start_paused = true)]
 async fn a_receipt_of_a_surge_keeps_its_debts_and_is_closed_by_the_next_roll() {
     let texts: BTreeMap<String, String> = serde_json::from_slice(&read("receipts.json")).unwrap();
-    let (_, receipt) = read_receipts(&json!({"data": texts})).pop_first().unwrap();
+    let mut receipts = get_receipts();
+    receipts.take_page(&json!({"data": texts}).to_string()).unwrap();
+    let (_, receipt) = receipts.items[0].pop_first().unwrap();
     let debts = BTreeMap::from_iter(receipt.debts.iter().map(|debt| (debt.owner.name.as_str(), (debt.ready, debt.here))));
     assert_eq!((debts["single"], debts["web"]), ((1, 1), (2, 2)));
     assert!(matches!(receipt.released.as_slice(), [one] if one.pod.starts_with(&format!("single-{}-", one.hash))));

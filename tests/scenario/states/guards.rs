@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use kubewright::cloud::fake::FakeCloud;
 use kubewright::desired::{Leftover, tags};
-use kubewright::inspect::Query;
 use kubewright::observed::Claimed;
 use kubewright::store::{ClusterStore, Lock, Owner};
 
@@ -127,7 +126,7 @@ impl Team {
             Guard::LocalVolume => {
                 let worker = self.find_instance(WORKER);
                 let volumes = include_str!("../../recorded/volumes.txt").replace("i-worker", &worker);
-                PLANES.iter().for_each(|plane| world.nodes.inner.answer(Query::Volumes, plane, Ok(&volumes)));
+                crate::support::recorded::show_volumes(&world.nodes.inner, &volumes);
                 Some(vec![worker])
             }
             Guard::Quorum => {

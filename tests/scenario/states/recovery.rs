@@ -70,11 +70,10 @@ async fn apply_takes_a_recovered_cluster_for_one_that_exists() {
 
 #[tokio::test(start_paused = true)]
 async fn a_state_that_is_rebuilt_while_the_api_is_down_knows_from_the_journals_who_has_joined() {
-    use kubewright::inspect::Query;
     let team = Team::of(SMALL).await;
-    let (nodes, plane) = (&team.world.nodes.inner, "control-plane-us-east-1a-1");
+    let nodes = &team.world.nodes.inner;
     let _ = team.run("new", "repair demo.k8s.example.com").await.expect(1).says(&["its state is lost", "recover"]);
-    nodes.answer(Query::Nodes, plane, Err("connection refused"));
+    nodes.hide("nodes", "connection refused");
     let _ = team.run("new", &format!("recover -f {} --yes", team.world.spec(SMALL))).await.expect(0);
     nodes.forget_answers();
     for command in ["repair --yes", "validate", "update --detailed-exitcode"] {

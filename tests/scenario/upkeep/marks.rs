@@ -10,7 +10,6 @@ use kubewright::cli::outside::Outside;
 use kubewright::cli::ui::Streams;
 use kubewright::clock::Clock;
 use kubewright::cluster::Marks;
-use kubewright::inspect::Query;
 use kubewright::recipe::Fleet;
 use kubewright::run::{Env, OperationError};
 use kubewright::store::{Condition, Location, Objects as _};
@@ -51,6 +50,10 @@ struct Labelling(Strict);
 impl Nodes for Labelling {
     fn reader(&self) -> &(dyn NodeReader + 'static) {
         self.0.reader()
+    }
+
+    async fn write(&self, write: kubewright::inspect::Write, slot: &str, fleet: Arc<Fleet>) -> Result<String, NodeError> {
+        self.0.write(write, slot, fleet).await
     }
 
     async fn run(&self, task: NodeTask, slot: &str, fleet: Arc<Fleet>, events: Events) -> Result<(), NodeError> {
@@ -118,7 +121,7 @@ async fn a_restore_gives_a_node_what_changed_since_the_snapshot_and_one_that_reg
         serde_json::json!({"metadata": {"name": world.instance(slot)}, "status": ready})
     };
     let known = serde_json::json!({"items": [node(plane), node(OLD)]}).to_string();
-    world.nodes.inner.answer(Query::Nodes, plane, Ok(&known));
+    crate::support::recorded::show_list(&world.nodes.inner, "nodes", &known);
     let (streams, captured) = Streams::captured();
     let args = ["etcd", "restore", "latest", "--yes"];
     let code = kubewright::cli::run(&args, streams, &Labelled(&world)).await;

@@ -1,6 +1,7 @@
 //! What the stand-in answers.
 
-use kubewright::inspect::Query;
+use kubewright::bootstrap::fake::api::{merge, print_responses, respond_with, respond_with_page};
+use kubewright::inspect::objects::{Replies, Request};
 use kubewright::rolling::workloads::{Edit, Mark, Released};
 use serde_json::{Value, json};
 
@@ -21,42 +22,41 @@ fn owned_by(api: &str, kind: &str, name: &str) -> Value {
 }
 
 impl Kube {
-    /// `None`: the question is not about pods. `node` is that of an edit's slot.
-    pub fn answer(&mut self, query: &Query, node: &str) -> Option<Result<String, String>> {
-        self.catch_up();
-        let answer = match query {
-            Query::Objects(_) | Query::Edit { .. } if self.now < self.silent_until => {
-                return Some(Err("connection refused".into()));
+    /// `usual` is the answer of the fake machines. It stands for the kinds that the stand-in does not have.
+    pub fn answer(&mut self, requests: &[Request], usual: &str) -> String {
+        self.paths.extend(requests.iter().map(Request::to_string));
+        let usual = Replies::parse(usual, requests.len()).unwrap().replies;
+        let responses = Vec::from_iter(requests.iter().zip(usual).map(|(request, reply)| {
+            let usual: Value = reply.body.parse().unwrap();
+            match self.get(request, &usual) {
+                None => (reply.status, usual),
+                Some(list) if request.page.is_some() => respond_with_page(request, list["items"].as_array().unwrap().iter()),
+                Some(object) => respond_with(Some(object).filter(|object| !object.is_null())),
             }
-            Query::Objects(paths) => {
-                self.paths.extend(paths.clone());
-                paths.iter().fold(self.now.to_string(), |all, path| format!("{all}\n{}", self.get(path)))
-            }
-            Query::Edit { edits, .. } => edits
-                .iter()
-                .map(|edit| self.edit(edit, node).map_or_else(|why| format!("refused {why}\n"), |()| "ok\n".into()))
-                .collect(),
-            Query::Pods => {
-                self.paths.push("all pods".into());
-                list(self.pods.iter().map(|pod| self.show_pod(pod))).to_string()
-            }
-            Query::Volumes => list(self.nodes.iter().map(|(name, node)| show_node(name, node))).to_string(),
-            Query::Budgets => format!("{}\n{}", self.list_budgets(), list(self.pods.iter().map(|pod| self.show_pod(pod)))),
-            _ => return None,
-        };
-        Some(Ok(answer))
+        }));
+        print_responses(time(self.now).parse().unwrap(), &responses)
     }
 
-    /// Gives a list of Nodes the cordons and marks that only the stand-in knows.
-    pub fn complete_nodes(&self, json: &str) -> String {
-        let mut nodes: Value = serde_json::from_str(json).unwrap();
-        for item in nodes["items"].as_array_mut().unwrap() {
-            let name = item["metadata"]["name"].as_str().unwrap().to_owned();
-            if let Some(shown) = self.nodes.get(&name).map(|node| show_node(&name, node)) {
-                (item["metadata"], item["spec"]) = (shown["metadata"].clone(), shown["spec"].clone());
+    /// `node` is that of the edits' slot.
+    pub fn make_edits(&mut self, edits: &[Edit], node: &str) -> String {
+        edits.iter().map(|edit| self.edit(edit, node).map_or_else(|why| format!("refused {why}\n"), |()| "ok\n".into())).collect()
+    }
+
+    /// The fake machines know the versions and the labels of kubewright, and which kubelets a test has stopped.
+    fn list_nodes(&self, usual: &Value) -> Value {
+        let usual = usual["items"].as_array().unwrap();
+        let own = self.nodes.iter().map(|(name, node)| {
+            let mut shown = show_node(name, node);
+            if let Some(known) = usual.iter().find(|known| known["metadata"]["name"] == *name) {
+                shown["metadata"]["labels"]["kubewright.io/slot"] = name.clone().into();
+                merge(&mut shown["status"], &json!({"nodeInfo": known["status"]["nodeInfo"]}));
+                if known["status"]["conditions"][0]["status"] == "Unknown" {
+                    shown["status"]["conditions"] = known["status"]["conditions"].clone();
+                }
             }
-        }
-        nodes.to_string()
+            shown
+        });
+        list(own)
     }
 
     fn edit(&mut self, edit: &Edit, node: &str) -> Result<(), String> {
@@ -81,16 +81,16 @@ impl Kube {
         Ok(())
     }
 
-    fn get(&self, path: &str) -> Value {
-        let (path, query) = path.split_once('?').unwrap_or((path, ""));
+    /// `Null`: the object does not exist.
+    fn get(&self, request: &Request, usual: &Value) -> Option<Value> {
         let pods =
             |is_meant: &dyn Fn(&Pod) -> bool| list(self.pods.iter().filter(|pod| is_meant(pod)).map(|pod| self.show_pod(pod)));
-        let last = query.split('&').next().unwrap().rsplit("%3D").next().unwrap();
-        match Vec::from_iter(path.split('/').skip(1)).as_slice() {
-            ["api", "v1", "nodes"] => list(self.nodes.iter().map(|(name, node)| show_node(name, node))),
+        let (node, app) = (request.field_selector.strip_prefix("spec.nodeName="), request.label_selector.strip_prefix("app="));
+        Some(match Vec::from_iter(request.path.split('/').skip(1)).as_slice() {
+            ["api", "v1", "nodes"] => self.list_nodes(usual),
             ["api", "v1", "nodes", name] => self.nodes.get(*name).map_or(Value::Null, |node| show_node(name, node)),
-            ["api", "v1", "pods"] => pods(&|pod| pod.node.as_deref().unwrap_or_default() == last),
-            ["api", "v1", "namespaces", namespace, "pods"] => pods(&|pod| *namespace == "shop" && pod.app == last),
+            ["api", "v1", "pods"] => pods(&|pod| node.is_none_or(|node| pod.node.as_deref().unwrap_or_default() == node)),
+            ["api", "v1", "namespaces", "shop", "pods"] => pods(&|pod| app.is_none_or(|app| pod.app == app)),
             [.., "kube-node-lease", "leases"] => list(self.nodes.iter().filter_map(|(name, node)| self.show_lease(name, node))),
             [.., "configmaps", "kubewright-drains"] => json!({"data": self.receipts}),
             [.., "persistentvolumeclaims", name] => json!({"spec": {"volumeName": name}}),
@@ -111,8 +111,8 @@ impl Kube {
             [.., "deployments" | "statefulsets" | "daemonsets" | "scalables" | "customs", name] => {
                 self.apps.get(*name).map_or(Value::Null, |app| self.show_owner(app))
             }
-            _ => panic!("the stand-in does not know {path}"),
-        }
+            _ => return None,
+        })
     }
 
     /// A kubelet creates its Lease ten seconds after its start, and its Node is Ready in half of that time.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kubewright::bootstrap::NodeError;
-use kubewright::inspect::Query;
+use kubewright::inspect::Write;
 use kubewright::recipe::Fleet;
 use kubewright::task::NodeTask;
 
@@ -18,10 +18,23 @@ impl Strict {
         })
     }
 
-    /// `None`: no pods run, or the question is not about them.
-    pub async fn ask_kube(&self, query: &Query, slot: &str, fleet: &Fleet) -> Option<Result<String, NodeError>> {
-        let edited = if let Query::Edit { slot, .. } = query { fleet.machines.get(slot) } else { None };
-        let answer = self.with_kube(|kube| kube.answer(query, edited.map_or("", |machine| &machine.node)))??;
+    /// `None`: no pods run, or the write is not about them.
+    pub async fn edit_kube(&self, write: &Write, slot: &str, fleet: &Fleet) -> Option<Result<String, NodeError>> {
+        let Write::Edit { slot: edited, edits } = write else { return None };
+        let node = fleet.machines.get(edited).map_or("", |machine| &machine.node);
+        self.call_kube(slot, true, |kube| kube.make_edits(edits, node)).await
+    }
+
+    /// `None`: no pods run.
+    pub async fn call_kube(
+        &self,
+        slot: &str,
+        is_of_drain: bool,
+        call: impl FnOnce(&mut Kube) -> String,
+    ) -> Option<Result<String, NodeError>> {
+        let answer = self.with_kube(|kube| {
+            if is_of_drain && kube.now < kube.silent_until { Err("connection refused".into()) } else { Ok(call(kube)) }
+        })?;
         let hangs = self.with_kube(|kube| {
             kube.calls += 1;
             let left = kube.hang.take();
@@ -33,10 +46,6 @@ impl Strict {
             std::future::pending::<()>().await;
         }
         Some(answer.map_err(|why| NodeError { exit: Some(1), ..NodeError::lost(slot, "", "ask".into(), why, 1) }))
-    }
-
-    pub fn complete_nodes(&self, json: String) -> String {
-        self.with_kube(|kube| kube.complete_nodes(&json)).unwrap_or(json)
     }
 
     /// What a task does to Nodes and pods.

@@ -137,7 +137,7 @@ pub struct Kube {
     pub removed: Vec<(u64, String, String)>,
     /// Every path that was read.
     pub paths: Vec<String>,
-    /// The API does not answer before this second.
+    /// The API answers no drain before this second.
     pub silent_until: u64,
     /// So many calls from now, one is carried out and never answered: the place to kill a run.
     pub hang: Option<usize>,

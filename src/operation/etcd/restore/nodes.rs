@@ -80,8 +80,8 @@ impl Restoring<'_> {
 
     /// Names of the Nodes, and whether they are Ready.
     pub(super) async fn seen(&self, plane: &str) -> Result<Vec<(String, bool)>, OperationError> {
-        let said = self.site.ask(Query::Nodes, plane).await.map_err(|error| OperationError::Node(Box::new(error)))?;
-        let nodes = inspect::nodes(&said).map_err(OperationError::Failed)?;
+        let nodes = self.site.api_through([plane]).list(inspect::list_nodes()).await;
+        let nodes = nodes.map_err(|error| OperationError::Node(Box::new(error)))?;
         Ok(nodes.into_iter().map(|node| (node.name, node.ready)).collect())
     }
 

@@ -51,10 +51,10 @@ impl Running {
             running.members.extend(members.into_iter().flatten().filter(|member| !member.learner).map(|member| member.name));
         }
         for machine in of_role(Role::ControlPlane) {
-            let Some(seen) = ask(Query::Nodes, machine).await.and_then(|said| inspect::nodes(&said).ok()) else { continue };
+            let Ok(seen) = live.api_through([&machine.slot]).list(inspect::list_nodes()).await else { continue };
             let planes = seen.iter().filter(|node| of_role(Role::ControlPlane).any(|one| one.node == node.name));
             running.version = planes.filter_map(|node| node.version.trim_start_matches('v').parse().ok()).max();
-            running.is_self_signed = ask(Query::News, machine).await.is_some_and(|said| News::parse(&said).self_signed);
+            running.is_self_signed = ask(Query::News, machine).await.is_some_and(|said| News::is_self_signed(&said));
             running.nodes = Some(seen);
             break;
         }
