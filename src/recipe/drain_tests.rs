@@ -129,6 +129,7 @@ kube() {
     watches discovery.k8s.io endpointslices $((5 + (now >= BACK))) ;;
   *control-plane*) echo $JOINED ;;
   *creationTimestamp*) echo $NEWEST ;;
+  *'-o name') echo node/i-2 ;;
   *ownerReferences*) printf 'of %s\n' Node DaemonSet "$OWNER" ;;
   *kube-dns*) printf '%s\n' $DNS ;;
   drain*) echo "drain at $now" ;;
@@ -183,7 +184,7 @@ fn an_eviction_that_an_admission_rule_denies_is_retried_and_no_other_error_is() 
         );
         let script = format!(
             "{}\nmkdir run; DIR=.; echo 1000 >now\ndate() {{ cat now; }}\nsleep() {{ echo $(($(date) + 10)) >now; }}\n\
-             kube() {{ [ \"$1\" = drain ] || return 0; [ $(date) -ge {until} ] || {{ echo '{error}' >&2; return 1; }}; echo drained at $(date); }}\n\
+             kube() {{ [ \"$1\" = drain ] || {{ echo node/i-2; return 0; }}; [ $(date) -ge {until} ] || {{ echo '{error}' >&2; return 1; }}; echo drained at $(date); }}\n\
              (main) || echo status $?",
             step.unwrap()
         );
