@@ -350,7 +350,8 @@ fn a_taint_that_is_gone_already_is_taken_away_and_another_error_is_told() {
         ("the webhook's service was not found", "echo a:NoSchedule-", false),
         ("Unable to connect to the server: EOF", "false", false),
     ] {
-        let kube = format!("kube() {{ case $1 in get) {get} ;; taint) echo {} >&2; return 1 ;; esac; }}", crate::shell::word(said));
+        let kube =
+            format!("kube() {{ case $1 in get) {get} ;; taint) echo {} >&2; return 1 ;; esac; }}", crate::shell::word(said));
         let script = format!("set -eu\n{kube}\nfail() {{ printf %s \"$*\"; exit 1; }}\n{body}\nmain");
         let (ok, told) = sh(&["-s"], &script);
         assert_eq!((ok, told.as_slice()), (gone, if gone { &b""[..] } else { said.as_bytes() }), "{said}");

@@ -146,7 +146,7 @@ impl SshNodes {
             target.through = Some(Box::new(jump));
         }
         let line = build_line(target);
-        if matches!(line.target.known, Known::FirstUse) {
+        if fleet.cluster.ssh.host_keys == HostKeys::TrustOnFirstUse && machine.host_keys.is_empty() {
             let key = line.host_key(&|text| events(NodeEvent::Waiting(text))).await?;
             locked(&self.host_keys).insert(machine.instance.clone(), vec![key.clone()]);
             events(NodeEvent::HostKeys(vec![key]));

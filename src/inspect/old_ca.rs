@@ -30,14 +30,14 @@ impl OldCa {
         (old, since)
     }
 
-    /// One item for each pod, so a workload may stand there many times.
+    /// One item for each pod, so a workload may stand there many times. A pod without a Node has not read any CA yet.
     pub fn list_workloads(since: Timestamp) -> Listing<(String, String)> {
         let read = move |pod: Pod| {
             let is_old =
                 is_older(&pod.metadata, since) && !pod.metadata.is_terminating() && pod.mounts_config_map("kube-root-ca.crt");
             is_old.then(|| (make_plain(&pod.metadata.namespace), make_plain(&name_workload(&pod.metadata))))
         };
-        Listing::all(Pod::PATH, read).with_fields("status.phase!=Succeeded,status.phase!=Failed")
+        Listing::all(Pod::PATH, read).with_fields("spec.nodeName!=,status.phase!=Succeeded,status.phase!=Failed")
     }
 
     pub fn list_nodes(since: Timestamp) -> Listing<String> {

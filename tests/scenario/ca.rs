@@ -40,14 +40,20 @@ async fn keys(world: &World) -> String {
 async fn the_second_half_waits_for_pods_and_nothing_is_replaced() {
     let world = World::of(LARGE).await;
     let _ = world.run(&["etcd", "snapshot"]).await.expect(0);
-    let pods = [("ReplicaSet", "web-7d", 2020), ("ReplicaSet", "web-7d", 2021), ("Job", "a;b", 2020), ("Job", "newer", 2030)];
+    let pods = [
+        ("ReplicaSet", "web-7d", 2020),
+        ("ReplicaSet", "web-7d", 2021),
+        ("Job", "a;b", 2020),
+        ("Job", "newer", 2030),
+        ("Job", "queued", 2020),
+    ];
     let volumes = serde_json::json!([{"projected": {"sources": [{"configMap": {"name": "kube-root-ca.crt"}}]}}]);
     let build_pod = |(kind, name, year)| {
         let metadata = serde_json::json!({
             "namespace": "shop", "labels": {"pod-template-hash": "7d"}, "ownerReferences": [{"kind": kind, "name": name}],
             "creationTimestamp": format!("{year}-01-01T00:00:00Z"),
         });
-        serde_json::json!({"metadata": metadata, "spec": {"volumes": volumes}})
+        serde_json::json!({"metadata": metadata, "spec": {"volumes": volumes, "nodeName": (name != "queued").then_some("i-1")}})
     };
     world.nodes.inner.show("pods", pods.map(build_pod));
     world.nodes.inner.answer(Query::OldCa(2), PLANE, Ok("since 2025-01-01T00:00:00Z\nsecret ci token\n"));
@@ -59,7 +65,8 @@ async fn the_second_half_waits_for_pods_and_nothing_is_replaced() {
         .expect(0)
         .says(&told)
         .says(&["generation 2", "Nothing was changed"])
-        .silent_about("job/newer");
+        .silent_about("job/newer")
+        .silent_about("job/queued");
     let _ = world.run(&FINISH).await.expect(5).says(&["has begun"]);
     assert_eq!(world.everything().await, before);
 

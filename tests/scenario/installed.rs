@@ -208,9 +208,7 @@ async fn an_edit_of_an_object_is_blamed_only_for_a_failure_that_it_can_cause() {
         let world = flannel().await;
         show_objects(&world, &objects, &symptoms);
         let words = if is_blamed { "its image cannot be pulled" } else { "it is left alone" };
-        // A pod that cannot be pulled fails the validation, whatever has caused it.
-        let code = symptoms.contains("ErrImagePull").into();
-        let _ = world.enter("validate").await.expect(code).says(&["Deployment kube-system/coredns", words]);
+        let _ = world.enter("validate").await.expect(is_blamed.into()).says(&["Deployment kube-system/coredns", words]);
         assert_eq!(update(&world, "").await.len(), usize::from(is_blamed));
     }
 }

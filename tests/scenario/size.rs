@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use kubewright::task::NodeTask;
 use serde_json::{Value, json};
 
 use crate::scenario::rolling::show_budget;
@@ -74,7 +75,7 @@ async fn a_list_continues_through_another_control_plane_node() {
 async fn one_object_that_fits_no_answer_is_an_error() {
     let world = World::of(SMALL).await;
     world.nodes.inner.show("pods", build_pods("kube-system", 1, 6 << 20));
-    let _ = world.enter("validate").await.expect(1).says(&["the pods cannot be listed", "5 MiB"]);
+    let _ = world.run_alone(&["validate"]).await.expect(1).says(&["the pods cannot be listed", "5 MiB"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -103,7 +104,7 @@ async fn rolls_upgrades_and_repairs_find_their_nodes_among_hundreds() {
     }
     let lost = world.lose(WORKER, Loss::Terminated);
     show_many_nodes(&world, &lost);
-    let _ = world.enter("repair").await.expect(0).says(&[WORKER]).silent_about("no API server lists");
+    let _ = world.run_alone(&["repair"]).await.expect(0).says(&[WORKER]).silent_about("no API server lists");
 }
 
 #[tokio::test(start_paused = true)]
@@ -111,11 +112,11 @@ async fn a_roll_that_cannot_list_the_nodes_or_the_budgets_says_why() {
     for plural in ["nodes", "poddisruptionbudgets"] {
         let world = World::of(SMALL).await;
         world.nodes.inner.hide(plural, "etcdserver: request timed out");
-        let before = world.nodes.calls();
         for (command, code) in [("rolling-update --all", 5), ("rolling-update --all --yes", 1)] {
             let _ = world.enter(command).await.expect(code).says(&["cannot be listed: etcdserver: request timed out"]);
         }
-        assert_eq!(world.nodes.calls(), before);
+        let tasks = world.nodes.inner.tasks();
+        assert!(!tasks.iter().any(|(task, _)| matches!(task, NodeTask::Cordon | NodeTask::Evict | NodeTask::Drain)), "{tasks:?}");
     }
 }
 

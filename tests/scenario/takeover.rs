@@ -175,9 +175,8 @@ impl Start {
     }
 
     async fn world(&self) -> World {
-        let world = World { cloud: self.cloud.fork(), ids: self.like.ids.clone(), ..World::new() };
+        let world = World { cloud: self.cloud.fork(), ..self.like.fork() };
         world.restore(&self.stored).await;
-        *world.nodes.marks.lock().unwrap() = self.like.nodes.marks.lock().unwrap().clone();
         world
     }
 }

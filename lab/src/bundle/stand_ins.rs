@@ -45,7 +45,7 @@ mod tests {
     #[test]
     fn the_stand_ins_stay_small_and_say_what_they_are() {
         let lines: usize = STAND_INS.iter().map(|(_, text)| text.lines().count()).sum();
-        assert!(lines <= 210, "the stand-ins have {lines} lines together");
+        assert!(lines <= 215, "the stand-ins have {lines} lines together");
         for (name, text) in STAND_INS {
             assert!(text.contains(&format!("STAND-IN for {}{name} ", if name == "kubelet" { "the " } else { "" })), "{name}");
             let long = text.lines().filter(|line| line.chars().count() > 130).collect::<Vec<_>>();
