@@ -58,8 +58,30 @@ const COMMANDS: &[(&str, Shows)] = &[
     ("delete cluster crowd.k8s.example.com --yes", Shows::Success("0 remain")),
 ];
 
-/// They ask no machine, or only those that they are given, or they are `update` with an edit of the spec.
-const OTHERS: &[&str] = &[];
+/// The commands that ask no worker.
+const OTHERS: &[&str] = &[
+    "bundle create",
+    "completion",
+    "etcd list",
+    "export credential",
+    "export iam-policy",
+    "export karpenter",
+    "export kubeconfig",
+    "export terraform",
+    "history",
+    "import kops",
+    "lock break",
+    "lock status",
+    "render",
+    "schema",
+    "version",
+    // It opens a tunnel to one machine.
+    "proxy",
+    // It is `update` after an editor.
+    "edit",
+    // It asks the hosts of another cluster, as `adopt` does.
+    "import kubeadm",
+];
 
 /// Fails before any machine is started, if the parser has a command that neither list has.
 fn assert_no_command_is_left_out() {
