@@ -52,7 +52,7 @@ const COMMANDS: &[(&str, Shows)] = &[
     ("start", Shows::AnEnd),
     ("delete instance nodes-us-east-1a-12", Shows::AnEnd),
     ("scale nodes --count 11 --yes", Shows::Success("")),
-    ("certs renew --yes", Shows::AnEnd),
+    ("certs renew", Shows::AnEnd),
     ("certs rotate encryption-key", Shows::AnEnd),
     ("certs rotate ca", Shows::AnEnd),
     ("delete cluster crowd.k8s.example.com --yes", Shows::Success("0 remain")),
