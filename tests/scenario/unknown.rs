@@ -74,3 +74,11 @@ async fn a_cluster_without_workers_is_warned_of_until_its_control_plane_runs_wor
     assert_eq!(world.nodes.inner.tasks().last(), Some(&(NodeTask::Label, "planes.h1".into())));
     let _ = world.update(&spec).await.says(&["+ taint node-role.kubernetes.io/control-plane:NoSchedule"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn validate_says_that_it_could_not_ask_etcd_and_dns() {
+    let world = World::of(SMALL).await;
+    let slot = "control-plane-us-east-1a-1";
+    world.nodes.inner.answer(kubewright::inspect::Query::Vitals, slot, Err("the answer was cut"));
+    let _ = world.run(&["validate"]).await.expect(0).says(&["etcd and DNS could not be checked", "the answer was cut"]);
+}

@@ -103,7 +103,7 @@ impl Examination<'_> {
         let Some(slot) = answering.first() else { return all };
         let api = self.live.api_through(answering);
         read_nodes_and_pods(&api, &mut all).await;
-        let vitals = self.live.query(Query::Vitals, slot).await.unwrap_or_default();
+        let vitals = all.read(self.live.query(Query::Vitals, slot).await, "etcd and DNS");
         all.vitals = Vitals::parse(&vitals);
         read_lists(&api, &mut all, VitalLists::beside(&vitals)).await;
         let with_pods: Vec<&String> = answering.iter().chain(&self.live.fleet.etcd_machines).collect();
