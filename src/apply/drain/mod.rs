@@ -197,12 +197,14 @@ async fn remove_traces(world: &World, fleet: &Arc<Fleet>, marks: &[Mark], is_com
     let mut api = Api::new(world, Arc::clone(fleet));
     api.load(vec![want(parse::list_nodes(), Age::Fresh), want(parse::get_receipts(), Age::Fresh)]).await?;
     let mut edits = lift_marks(marks, api.get_all(&parse::list_nodes()));
-    for (node, receipt) in api.copy(&parse::get_receipts()).into_iter().filter(|_| is_complete) {
-        // What a drain without the rule has passed over is no longer owed.
-        if receipt.is_paid || world.drains.forgives(fleet, &receipt.group) {
-            edits.extend(receipt.close(&node));
-        } else {
-            edits.extend(receipt.restore_released());
+    if is_complete {
+        for (node, receipt) in api.copy(&parse::get_receipts()) {
+            // What a drain without the rule has passed over is no longer owed.
+            if receipt.is_paid || world.drains.forgives(fleet, &receipt.group) {
+                edits.extend(receipt.close(&node));
+            } else {
+                edits.extend(receipt.restore_released());
+            }
         }
     }
     for edit in edits {

@@ -61,13 +61,18 @@ pub(crate) async fn check_admission(env: &Env, state: &State, inputs: &NodeInput
         }
     };
     let namespaces = answer.lines().filter_map(|line| line.strip_prefix("namespace ")).map(clean::line);
-    for namespace in namespaces.filter(|_| checks_pods) {
-        let what = format!("hardening.pod_security would refuse pods of the namespace {namespace} when they are created again");
-        let next =
-            format!("exempt it:  kubectl label namespace {} pod-security.kubernetes.io/enforce=privileged", word(&namespace));
-        report.errors.push(Diagnostic::new(what).next(next));
+    if checks_pods {
+        for namespace in namespaces {
+            let what =
+                format!("hardening.pod_security would refuse pods of the namespace {namespace} when they are created again");
+            let next =
+                format!("exempt it:  kubectl label namespace {} pod-security.kubernetes.io/enforce=privileged", word(&namespace));
+            report.errors.push(Diagnostic::new(what).next(next));
+        }
     }
-    for service in services.iter().filter(|_| checks_services) {
-        report.warnings.push(format!("the Service {service} keeps its externalIPs, but cannot be created with them again"));
+    if checks_services {
+        for service in services {
+            report.warnings.push(format!("the Service {service} keeps its externalIPs, but cannot be created with them again"));
+        }
     }
 }
