@@ -6,6 +6,7 @@ use kubewright::task::NodeTask;
 use serde_json::{Value, json};
 
 use crate::scenario::rolling::show_budget;
+use crate::support::beside::scaled;
 use crate::support::kube::{App, Kind};
 use crate::support::world::*;
 
@@ -189,4 +190,10 @@ async fn calls_to_the_store_do_not_grow_with_the_snapshots() {
     }
     assert_eq!(counts[0], counts[1]);
     assert_eq!(world.dump().await.keys().filter(|key| key.contains("/etcd/") && key.ends_with(".json")).count(), 62);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_dry_run_of_an_upgrade_counts_the_machines_of_auto_scaling_groups_and_takes_their_pace() {
+    let world = World::of(&format!("{}rolling_update = {{ max_surge = '25%' }}\n", scaled(20, 20))).await;
+    let _ = world.enter("upgrade --to 1.34.9").await.expect(0).says(&["21 machines", "max_surge 5,", "20 machines in its Auto"]);
 }

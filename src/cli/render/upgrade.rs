@@ -22,7 +22,7 @@ pub fn page(prepared: &UpgradePrepared, width: usize, whole: bool) -> Page {
         page.flow(0, 2, vec![format!("Nothing to upgrade: {} runs Kubernetes {}.", prepared.cluster, prepared.to).into()]);
         return page;
     };
-    let machines = count(prepared.view.machines.len(), "machine");
+    let machines = count(prepared.view.machines.len() + prepared.members.values().sum::<usize>(), "machine");
     let hops = count(prepared.hops.len(), "hop");
     let title = format!("Upgrade of {}: {} -> {}, {machines}, {hops}.", prepared.cluster, first.from, prepared.to);
     page.flow(0, 2, vec![ink(Ink::Strong, title)]);
@@ -35,6 +35,9 @@ pub fn page(prepared: &UpgradePrepared, width: usize, whole: bool) -> Page {
             page.row(4, vec![(Span::from(&name), 0), (ink(Ink::Faint, fate(prepared, group, machine)), 0)]);
         }
         more(&mut page, of.len().saturating_sub(limit), "machine");
+        if let Some(&members) = prepared.members.get(&group.name) {
+            page.flow(4, 6, vec![format!("{} in its Auto Scaling group", count(members, "machine")).into()]);
+        }
     }
     for warning in prepared.hops.iter().filter_map(|hop| warn_of_untested_version(hop.to)) {
         page.flow(0, 2, vec![ink(Ink::Warn, "Not tested: "), format!("{warning}.").into()]);

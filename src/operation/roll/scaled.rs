@@ -1,12 +1,13 @@
 //! Rolls of Auto Scaling groups. A few machines are detached, the group replaces them, and an ordinary roll drains and terminates them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::observer::{Observer, is_selected};
 use super::progress::Watchdog;
 use super::{End, Rollout, run};
 use crate::apply::{NodeInputs, Outcome, World};
+use crate::cluster::rolling::resolve;
 use crate::cluster::{Cluster, InstanceGroup, KubernetesVersion};
 use crate::desired::scaling::Template;
 use crate::desired::{ResourceId, Slot};
@@ -17,8 +18,8 @@ use crate::plan::aws::scaling::await_serving;
 use crate::plan::aws::scaling::leaving::{detach, undetached, with_slots};
 use crate::plan::{Action, Plan, Work as Does};
 use crate::recorded::State;
-use crate::rolling::Time;
 use crate::rolling::scaled::{Batch, Pace, ScaledView, is_replaced_at_hop, next_batch};
+use crate::rolling::{Time, View};
 use crate::run::OperationError;
 use crate::run::control_plane::has_registered_version;
 use crate::task::NodeTask;
@@ -60,6 +61,20 @@ pub(crate) fn estimate_hops(cluster: &Cluster, seen: &[ScalingGroup], hops: &[Ku
         }
     }
     estimates
+}
+
+/// The members of each Auto Scaling group, for a dry run. It gives the view each group's pace, which depends on its capacity.
+pub(crate) fn count_members(cluster: &Cluster, seen: &[ScalingGroup], view: &mut View) -> BTreeMap<String, usize> {
+    let mut members = BTreeMap::new();
+    for shown in &mut view.groups {
+        if let Some(seen) = seen.iter().find(|seen| seen.instance_group() == shown.name)
+            && let Some(settings) = cluster.group(&shown.name).map(|group| group.rolling_update)
+        {
+            (shown.max_surge, shown.max_unavailable) = resolve(seen.desired, settings.max_surge, settings.max_unavailable);
+            members.insert(shown.name.clone(), live_members(seen).count());
+        }
+    }
+    members
 }
 
 impl Rollout {

@@ -12,7 +12,7 @@ pub(crate) mod route;
 pub(crate) mod runtimes;
 pub(crate) mod trial;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -106,6 +106,8 @@ pub struct UpgradePrepared {
     pub apis: ApiUses,
     /// As the cluster is now.
     pub view: View,
+    /// By Auto Scaling group, its members. The view has only those that are leaving.
+    pub members: BTreeMap<String, usize>,
     pub location: String,
     pub calls: Calls,
 }
@@ -210,12 +212,15 @@ async fn outline_hops(env: &Env, request: &UpgradeRequest, opened: Opened) -> Re
         arrive(&mut view, to);
         from = to;
     }
+    let mut view = route.view;
+    let members = super::roll::scaled::count_members(&opened.cluster, &observed.scaling_groups, &mut view);
     Ok(UpgradePrepared {
         cluster: opened.cluster.name.clone(),
         to: request.to,
         hops,
         apis: route.apis,
-        view: route.view,
+        view,
+        members,
         location: opened.store.location(),
         calls: opened.cloud.calls(),
     })
