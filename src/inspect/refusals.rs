@@ -1,5 +1,6 @@
 //! Why the API server does not create pods, from dry runs.
 
+use super::objects::explain_status;
 use crate::clean::line as clean;
 use crate::diagnostic::Diagnostic;
 use crate::shell::word;
@@ -21,10 +22,10 @@ pub struct PodRefusal {
 /// Reads an answer to [`super::Query::Refusals`]. A policy may deny the ordinary pod, whose image and resources nobody has chosen,
 /// so only a webhook that does not answer counts for it. An error of the connection is no refusal.
 pub fn pod_refusals(text: &str) -> Vec<PodRefusal> {
-    let read_refusal = |(namespace, owner, error): (&str, &str, &str)| {
+    let read_refusal = |(namespace, owner, error): (&str, &str, String)| {
         let daemon_set = (owner != "-").then(|| clean(owner));
-        let counts = error.contains(DEAD_WEBHOOK) || (is_denial(error) && daemon_set.is_some());
-        let why = error.split_once("\"STDIN\": ").map_or(error, |(_, why)| why).trim_start_matches("Internal error occurred: ");
+        let counts = error.contains(DEAD_WEBHOOK) || (is_denial(&error) && daemon_set.is_some());
+        let why = error.split_once("Internal error occurred: ").map_or(&*error, |(_, why)| why);
         counts.then(|| PodRefusal {
             namespace: clean(namespace),
             daemon_set,
@@ -36,16 +37,16 @@ pub fn pod_refusals(text: &str) -> Vec<PodRefusal> {
 }
 
 /// The error of a dry run that admission has neither accepted nor refused, such as a lost connection.
-pub fn find_undecided_dry_run(text: &str) -> Option<&str> {
-    list_failures(text).map(|(_, _, error)| error.trim()).find(|error| !is_denial(error) && !error.contains(DEAD_WEBHOOK))
+pub fn find_undecided_dry_run(text: &str) -> Option<String> {
+    list_failures(text).map(|(_, _, error)| error).find(|error| !is_denial(error) && !error.contains(DEAD_WEBHOOK))
 }
 
 /// The namespace, owner and error of each dry run that failed.
-fn list_failures(text: &str) -> impl Iterator<Item = (&str, &str, &str)> {
+fn list_failures(text: &str) -> impl Iterator<Item = (&str, &str, String)> {
     text.lines().filter_map(|line| {
         let (namespace, rest) = line.strip_prefix("refused ")?.split_once(' ')?;
         let (owner, error) = rest.split_once(' ')?;
-        Some((namespace, owner, error))
+        Some((namespace, owner, explain_status(error)))
     })
 }
 

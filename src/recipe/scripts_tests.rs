@@ -239,8 +239,32 @@ fn without_curl_only_the_reason_of_a_status_says_that_an_object_is_gone() {
 }
 
 #[test]
+fn only_an_answer_of_the_api_server_counts_as_the_refusal_of_an_eviction() {
+    let calls = json!([["remove", "create", "/eviction", "{}"]]);
+    let values = json!({"calls": calls, "receipts": "", "node": "", "excluded": "", "detached": 0});
+    let script = body("edit", values).unwrap().replace("/etc/kubernetes/", "");
+    let fields = ["server", "certificate-authority-data", "client-certificate-data", "client-key-data"];
+    let login = format!("printf '%s: YQ==\\n' {} >admin.conf\n", fields.join(" "));
+    for (program, said, verdict) in [
+        ("curl", "{}\n== 201", "ok"),
+        ("curl", "{}\n== 404", "ok"),
+        ("curl", "{\"message\":\"(NotFound)\"}\n\n== 429", "refused {\"message\":\"(NotFound)\"}"),
+        ("curl", "{}\n== 504", "failed {}"),
+        ("curl", "curl: (28) timed out\n\n== 000", "failed curl: (28) timed out"),
+        ("kubectl", "Error from server (Conflict): uid", "ok"),
+        ("kubectl", "Error from server (TooManyRequests): budget", "refused Error from server (TooManyRequests): budget"),
+        ("kubectl", "connection refused (NotFound)", "failed connection refused (NotFound)"),
+    ] {
+        let login = if program == "curl" { login.as_str() } else { "" };
+        let answer = run(&[(program, &format!("echo '{said}'; exit 1"))], 1, &format!("{login}{script}"));
+        assert_eq!(answer, (true, format!("{verdict}\n")));
+    }
+}
+
+#[test]
 fn admission_is_unknown_if_daemon_sets_cannot_be_listed() {
     let script = super::template::render("queries/refusals.sh.j2", json!({})).unwrap() + "main";
+    let script = script.replace("/etc/kubernetes", "/nonexistent");
     for code in [0, 1] {
         let kubectl = format!("case $* in *daemonsets*) exit {code} ;; esac");
         assert_eq!(run(&[("kubectl", &kubectl)], 1, &script).0, code == 0);

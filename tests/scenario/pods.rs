@@ -5,6 +5,7 @@ mod forecast;
 mod lost;
 mod ordinary;
 mod seeds;
+mod together;
 
 use std::time::Duration;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use super::api::{Api, Unanswered};
-use super::survey::{Freshness, read_survey};
+use super::survey::{Freshness, Summary, read_survey};
 use crate::apply::call::elapsed;
 use crate::apply::{Event, Failure, World};
 use crate::bootstrap::NodeEvent;
@@ -17,6 +17,9 @@ use crate::rolling::workloads::{Edit, Move, Progress, Refusal, Request, Survey, 
 use crate::rolling::{LOOK, Time};
 use crate::suggestion::Suggest;
 
+/// A survey that has waited so long for the edits of other drains is read again.
+const LONGEST_QUEUE: Duration = Duration::from_secs(10);
+
 pub(super) struct Driver<'a> {
     world: &'a World,
     api: Api<'a>,
@@ -25,7 +28,7 @@ pub(super) struct Driver<'a> {
     pub request: Request,
     progress: Progress,
     /// What the last survey has seen, unless something was changed since.
-    last: Option<Survey>,
+    last: Option<Summary>,
     /// The failures that were shown.
     told: BTreeSet<String>,
     /// Since when nothing has been changed.
@@ -88,42 +91,62 @@ impl<'a> Driver<'a> {
         (self.world.events)(Event::Node { slot: self.slot.to_owned(), event: NodeEvent::Waiting(what) });
     }
 
-    /// Two drains may share a workload. So edits are made one move at a time, each by a survey that has seen all earlier ones.
+    /// Two drains may share a workload. So edits are made one move at a time, each by a survey that knows of all earlier ones.
     async fn make_move(&mut self) -> Result<Then, Unanswered> {
-        let edited = *self.world.drains.edits.lock().await;
-        // On the way back nothing is reused, because a flapping pod is deleted only if a survey sees it while it is not Ready.
-        let has_failed = |last: &Survey| last.receipts.get(&self.request.node).is_some_and(|receipt| receipt.failure.is_some());
-        let last = self.last.take().filter(|last| !has_failed(last));
-        let mut next = self.decide(last.as_ref().map_or(Freshness::Whole, Freshness::Since)).await?;
-        if next.edits.is_empty() && matches!(next.then, Then::Wait { .. }) {
-            return Ok(next.then);
+        let (world, last) = (self.world, self.last.take());
+        // This comes before the wait for a turn, so that what the drains ahead ask for meanwhile serves this one too.
+        self.api.begin_move();
+        let _turn = world.drains.moves.acquire().await;
+        if world.stop.is_cancelled() {
+            return Ok(Then::Look);
         }
-        let mut edits = self.world.drains.edits.lock().await;
-        if *edits != edited || self.api.has_reused {
-            next = self.decide(Freshness::Whole).await?;
+        let mut survey = self.read(last.as_ref().map_or(Freshness::Whole, Freshness::Since)).await?;
+        if let Move { edits, then: then @ Then::Wait { .. } } = self.decide(&survey)
+            && edits.is_empty()
+        {
+            return Ok(then);
         }
-        let now = self.last.as_ref().map_or(self.api.now, |survey| survey.now);
-        if !next.edits.is_empty() {
-            (*edits, self.last, self.idle_since) = (*edits + 1, None, self.world.clock.now());
-            self.world.drains.note_edit();
+        if self.api.has_reused {
+            survey = self.read(Freshness::Whole).await?;
         }
-        let refusals = self.api.edit(self.slot, &next.edits).await?;
-        for (edit, refusal) in next.edits.iter().zip(refusals) {
-            self.note(edit, refusal, now);
+        let read = world.clock.now();
+        let mut log = world.drains.edits.lock().await;
+        if elapsed(read, world.clock.now()) >= LONGEST_QUEUE {
+            return Ok(Then::Look);
         }
-        Ok(next.then)
+        if !log.replay(self.api.oldest, &self.request.node, &mut survey) {
+            self.api.begin_move();
+            survey = self.read(Freshness::Whole).await?;
+        }
+        let Move { edits, then } = self.decide(&survey);
+        if edits.is_empty() {
+            return Ok(then);
+        }
+        (self.last, self.idle_since) = (None, world.clock.now());
+        world.drains.note_edit();
+        let verdicts = self.api.edit(self.slot, &edits).await;
+        log.append(world.drains.answers.take_tick(), &self.request.node, &edits, verdicts.as_deref().ok());
+        for (edit, verdict) in edits.iter().zip(verdicts?) {
+            self.note(edit, verdict.into_objection(), survey.now);
+        }
+        Ok(then)
     }
 
-    async fn decide(&mut self, freshness: Freshness<'_>) -> Result<Move, Unanswered> {
-        let survey = read_survey(&mut self.api, &self.request, &self.progress, freshness).await?;
+    async fn read(&mut self, freshness: Freshness<'_>) -> Result<Survey, Unanswered> {
+        let (survey, summary) = read_survey(&mut self.api, &self.request, &self.progress, freshness).await?;
         if self.progress.since == 0 {
             self.progress.since = survey.now;
         }
         self.progress.note_returned(&self.request.node, &survey);
+        // On the way back nothing is reused, because a flapping pod is deleted only if a survey sees it while it is not Ready.
+        let has_failed = survey.receipts.get(&self.request.node).is_some_and(|receipt| receipt.failure.is_some());
+        self.last = if has_failed { None } else { Some(summary) };
+        Ok(survey)
+    }
+
+    fn decide(&mut self, survey: &Survey) -> Move {
         self.request.is_halted = self.world.drains.is_halted();
-        let next = next_move(&self.request, &self.progress, &survey);
-        self.last = Some(survey);
-        Ok(next)
+        next_move(&self.request, &self.progress, survey)
     }
 
     fn note(&mut self, edit: &Edit, refusal: Option<String>, now: Time) {

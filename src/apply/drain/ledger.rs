@@ -3,6 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use tokio::sync::Semaphore;
+
+use super::answers::{Answers, Tick};
+use super::edit_log::EditLog;
 use crate::apply::World;
 use crate::cluster::rolling::{SingleReplicas, resolve};
 use crate::cluster::{InstanceGroup, Role, RollingUpdate};
@@ -11,13 +15,24 @@ use crate::recorded::State;
 use crate::rolling::Time;
 use crate::rolling::workloads::{Goal, Request, Room, SOAK, Successors};
 
-#[derive(Default)]
+/// Drains that make a move at once. It bounds the surveys in memory, and the edits that each waits for.
+const MOVES: usize = 4;
+
 pub struct Drains {
     ledger: Mutex<Ledger>,
-    /// Counts the moves that have changed the cluster.
-    pub(super) edits: tokio::sync::Mutex<u64>,
+    pub(super) answers: Answers,
+    pub(super) moves: Semaphore,
+    /// A drain holds this from its decision until its edits are made.
+    pub(super) edits: tokio::sync::Mutex<EditLog>,
     /// An update's drain holds this if it has to go alone.
     pub(super) turn: tokio::sync::Mutex<()>,
+}
+
+impl Default for Drains {
+    fn default() -> Self {
+        let (ledger, answers, edits, turn) = Default::default();
+        Self { ledger, answers, moves: Semaphore::new(MOVES), edits, turn }
+    }
 }
 
 /// What the command asks of its drains.
@@ -43,7 +58,8 @@ struct Ledger {
     /// Nodes whose drain had no workload to wait for.
     empty: BTreeSet<String>,
     blamed: BTreeSet<String>,
-    settling: BTreeMap<String, Arc<tokio::sync::Mutex<()>>>,
+    /// By Node, when its receipt was last settled.
+    settling: BTreeMap<String, Arc<tokio::sync::Mutex<Tick>>>,
     is_halted: bool,
     has_edited: bool,
 }
@@ -113,7 +129,7 @@ impl Drains {
         !terms.is_repair && !terms.is_abort
     }
 
-    pub(super) fn settling(&self, node: &str) -> Arc<tokio::sync::Mutex<()>> {
+    pub(super) fn settling(&self, node: &str) -> Arc<tokio::sync::Mutex<Tick>> {
         Arc::clone(self.lock().settling.entry(node.to_owned()).or_default())
     }
 

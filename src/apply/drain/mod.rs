@@ -1,8 +1,10 @@
 //! Carries out the rule of [`crate::rolling::workloads`]. Every task that evicts pods comes through here, whichever command has planned it.
 
+mod answers;
 mod api;
 pub mod checks;
 mod driver;
+mod edit_log;
 mod ledger;
 mod listings;
 mod survey;
@@ -22,6 +24,7 @@ use crate::recipe::Fleet;
 use crate::recorded::NodePhase;
 use crate::rolling::workloads::{Goal, Mark, Request, Room, Then, WAIT, lift_marks};
 use crate::task::NodeTask;
+use answers::Tick;
 use api::{Age, Api, Unanswered, want};
 use driver::Driver;
 
@@ -128,37 +131,47 @@ fn explain_stop(what: &str, has_recovered: bool) -> Failure {
 /// After the uncordon of a machine that was changed in place. Until this returns, the machine counts as out of service.
 pub(super) async fn settle_machine(world: &World, slot: &str, fleet: &Arc<Fleet>) -> Result<(), Failure> {
     match world.drains.build_request(world, fleet, slot) {
-        Some(request) if request.room == Room::AfterUncordon && !request.is_abort => settle(world, fleet, slot, request).await,
+        Some(request) if request.room == Room::AfterUncordon && !request.is_abort => {
+            settle(world, fleet, slot, request, None).await
+        }
         _ => Ok(()),
     }
 }
 
-async fn settle(world: &World, fleet: &Arc<Fleet>, name: &str, request: Request) -> Result<(), Failure> {
-    // Another drain may find the same receipt.
-    let _alone = world.drains.settling(&request.node).lock_owned().await;
+/// With `wanted_since`, it is enough that another drain has settled the receipt after that.
+async fn settle(
+    world: &World,
+    fleet: &Arc<Fleet>,
+    name: &str,
+    request: Request,
+    wanted_since: Option<Tick>,
+) -> Result<(), Failure> {
+    let mut settled = world.drains.settling(&request.node).lock_owned().await;
+    if wanted_since.is_some_and(|since| *settled > since) {
+        return Ok(());
+    }
     let mut driver = Driver::new(world, Arc::clone(fleet), name, Request { goal: Goal::Settle, ..request });
     match driver.advance().await? {
         Then::Stop { why, has_recovered, .. } => {
             world.drains.halt();
-            Err(explain_stop(&format!("after the drain of {name}, {why}"), has_recovered))
+            return Err(explain_stop(&format!("after the drain of {name}, {why}"), has_recovered));
         }
-        Then::Done { has_proven: true } => {
-            world.drains.note_proven(&driver.request);
-            Ok(())
-        }
-        _ => Ok(()),
+        Then::Done { has_proven: true } => world.drains.note_proven(&driver.request),
+        _ => {}
     }
+    *settled = world.drains.answers.take_tick();
+    Ok(())
 }
 
 /// Waits for the workloads of machines that are terminated or back in service. If the receipts cannot be read, no drain can begin either.
 async fn settle_receipts(world: &World, fleet: &Arc<Fleet>, is_meant: impl Fn(&str) -> bool) -> Result<(), Failure> {
-    let mut api = Api::new(world, Arc::clone(fleet));
+    let (mut api, begun) = (Api::new(world, Arc::clone(fleet)), world.drains.answers.take_tick());
     if let Err(Unanswered { why, .. }) = api.load(vec![want(parse::get_receipts(), Age::Fresh)]).await {
         tracing::debug!("the receipts of drains cannot be read: {why}");
     }
     for (node, receipt) in api.copy(&parse::get_receipts()) {
         if let Some(request) = world.drains.build_settlement(fleet, &node, &receipt.group).filter(|_| is_meant(&node)) {
-            settle(world, fleet, &node, request).await?;
+            settle(world, fleet, &node, request, Some(begun)).await?;
         }
     }
     Ok(())

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::api::{Age, Api, Unanswered, want};
 use super::listings::*;
-use crate::inspect::objects::seconds;
+use crate::inspect::objects::{self, seconds};
 use crate::inspect::workloads::{self as parse, Heartbeats, Resource};
 use crate::rolling::workloads::{Goal, Node, Obstacle, Owner, Pod, PodKind, Progress, Request, Survey, Workload};
 
@@ -19,7 +19,16 @@ const APPLICATION_LABELS: [&str; 4] =
 pub(super) enum Freshness<'a> {
     /// For a decision that changes something.
     Whole,
-    Since(&'a Survey),
+    Since(&'a Summary),
+}
+
+/// What the next survey has to know of this one. A drain that waits keeps no pods.
+#[derive(Default)]
+pub(super) struct Summary {
+    objects: BTreeMap<Owner, objects::Workload>,
+    /// The workloads that have all of their pods.
+    whole: BTreeSet<Owner>,
+    has_silent_pod: bool,
 }
 
 pub(super) async fn read_survey(
@@ -27,11 +36,30 @@ pub(super) async fn read_survey(
     request: &Request,
     progress: &Progress,
     freshness: Freshness<'_>,
+) -> Result<(Survey, Summary), Unanswered> {
+    let mut objects = BTreeMap::new();
+    api.begin_survey();
+    let survey = gather_survey(api, request, progress, freshness, &mut objects).await;
+    api.end_survey();
+    let survey = survey?;
+    let is_whole =
+        |one: &Workload| one.desired.is_some_and(|all| one.pods.iter().filter(|pod| pod.serves()).count() >= all as usize);
+    let whole = survey.workloads.iter().filter(|(_, workload)| is_whole(workload)).map(|(owner, _)| owner.clone()).collect();
+    let mut pods = survey.workloads.values().flat_map(|workload| &workload.pods).chain(&survey.daemons);
+    let has_silent_pod = pods.any(|pod| pod.obstacle == Obstacle::SilentNode);
+    Ok((survey, Summary { objects, whole, has_silent_pod }))
+}
+
+async fn gather_survey(
+    api: &mut Api<'_>,
+    request: &Request,
+    progress: &Progress,
+    freshness: Freshness<'_>,
+    objects: &mut BTreeMap<Owner, objects::Workload>,
 ) -> Result<Survey, Unanswered> {
-    api.has_reused = false;
     let age_of_lists = if matches!(freshness, Freshness::Whole) { Age::Fresh } else { RECHECK };
     let age_of_leases =
-        if matches!(freshness, Freshness::Since(last) if has_silent_pod(last)) { Age::Fresh } else { age_of_lists };
+        if matches!(freshness, Freshness::Since(last) if last.has_silent_pod) { Age::Fresh } else { age_of_lists };
     api.load(vec![
         want(get_node(&request.node), Age::Fresh),
         want(list_pods_on(&request.node), Age::Fresh),
@@ -52,13 +80,17 @@ pub(super) async fn read_survey(
         return Ok(survey);
     }
     let has_failed = receipt.as_ref().is_some_and(|receipt| receipt.failure.is_some());
+    // Its drain is still going on, so there is nothing to settle yet.
+    if request.goal == Goal::Settle && !has_failed && survey.node.as_ref().is_some_and(|node| node.is_cordoned) {
+        return Ok(survey);
+    }
     add_volumes(api, &mut survey.pods).await?;
     let mut owners =
         BTreeMap::from_iter(receipt.into_iter().flat_map(|receipt| receipt.debts).map(|debt| (debt.owner, debt.selector)));
     if is_preparing {
         owners.extend(find_owners(api, &survey.pods).await?);
     }
-    survey.workloads = read_workloads(api, owners, &survey.pods, freshness).await?;
+    survey.workloads = read_workloads(api, owners, &survey.pods, freshness, objects).await?;
     let listed = seconds(api.find(&Heartbeats::list()).map(|leases| leases.time));
     let heartbeats = Heartbeats::new(api.get_all(&Heartbeats::list()), listed);
     // The drained Node's own pods have to leave in waves, whatever its Lease says.
@@ -74,11 +106,6 @@ pub(super) async fn read_survey(
     }
     survey.now = api.now;
     Ok(survey)
-}
-
-fn has_silent_pod(survey: &Survey) -> bool {
-    let mut pods = survey.workloads.values().flat_map(|workload| &workload.pods).chain(&survey.daemons);
-    pods.any(|pod| pod.obstacle == Obstacle::SilentNode)
 }
 
 /// The pods of DaemonSets on the heirs, with those that wait for room there, and those that are yet to be created.
@@ -145,13 +172,15 @@ async fn find_owners(api: &mut Api<'_>, pods: &[Pod]) -> Result<BTreeMap<Owner, 
     Ok(replicas.into_iter().map(find_owner).collect())
 }
 
-/// `own` are the pods of the drained Node, which know their volumes.
+/// `own` are the pods of the drained Node, which know their volumes. `objects` gets each workload as the API has it.
 async fn read_workloads(
     api: &mut Api<'_>,
     owners: BTreeMap<Owner, String>,
     own: &[Pod],
     freshness: Freshness<'_>,
+    objects: &mut BTreeMap<Owner, objects::Workload>,
 ) -> Result<BTreeMap<Owner, Workload>, Unanswered> {
+    let last = if let Freshness::Since(last) = freshness { last } else { &Summary::default() };
     let custom = owners.keys().filter(|owner| !is_built_in(owner));
     api.load(Vec::from_iter(custom.map(|owner| want(get_discovery(owner), Age::Any)))).await?;
     let (mut located, mut wanted) = (vec![], vec![]);
@@ -161,28 +190,22 @@ async fn read_workloads(
             false => api.get(&get_discovery(&owner)).and_then(|discovery| parse::find_resource(discovery, &owner.kind)),
         };
         let Some(resource) = resource else { continue };
-        let earlier = match freshness {
-            Freshness::Whole => None,
-            Freshness::Since(survey) => survey.workloads.get(&owner),
-        };
-        let is_whole =
-            |one: &Workload| one.desired.is_some_and(|all| one.pods.iter().filter(|pod| pod.serves()).count() >= all as usize);
-        let age = if earlier.is_some_and(is_whole) { RECHECK } else { Age::Fresh };
+        let age = if last.whole.contains(&owner) { RECHECK } else { Age::Fresh };
         wanted.extend([want(get_workload(&owner, &resource), age), want(list_budgets(&owner.namespace), Age::Any)]);
         wanted.extend(resource.has_scale.then(|| want(get_scale(&owner, &resource), age)));
-        let before = earlier.and_then(|_| api.get(&get_workload(&owner, &resource)).cloned());
-        located.push((owner, label, resource, before));
+        located.push((owner, label, resource));
     }
     api.load(wanted).await?;
     let (mut workloads, mut wanted) = (vec![], vec![]);
-    for (owner, label, resource, before) in located {
+    for (owner, label, resource) in located {
         let Some(object) = api.get(&get_workload(&owner, &resource)) else { continue };
         let Some(mut workload) = parse::read_workload(&owner, object, api.get(&get_scale(&owner, &resource))) else { continue };
         if workload.selector.is_empty() {
             workload.selector = label;
         }
         // The status of a built-in workload changes with the readiness of its pods.
-        let age = if is_built_in(&owner) && before.as_ref() == Some(object) { RECHECK } else { Age::Fresh };
+        let age = if is_built_in(&owner) && last.objects.get(&owner) == Some(object) { RECHECK } else { Age::Fresh };
+        objects.insert(owner.clone(), object.clone());
         wanted.push(want(list_selected_pods(&owner.namespace, &workload.selector), age));
         workloads.push((owner, workload));
     }

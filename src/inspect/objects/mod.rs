@@ -28,7 +28,7 @@ pub use metadata::{Condition, Labels, Metadata, Named, Selector, find_condition,
 pub use node::{Lease, Node, NodeSelector};
 pub use others::{ApiService, ConfigMap, Discovery, Event, Namespace, Service, SigningRequest};
 pub use pod::{Container, ContainerStatus, Pod};
-pub use replies::{Replies, Reply};
+pub use replies::{Replies, Reply, explain_status};
 pub use volume::{Claim, Volume};
 pub use workload::{Budget, CustomWorkload, Scale, Workload};
 

@@ -49,10 +49,15 @@ impl std::fmt::Display for Replies<'_> {
     }
 }
 
+/// The message of a Status, or else the text itself, as one short line.
+pub fn explain_status(body: &str) -> String {
+    let message = serde_json::from_str(body).map_or_else(|_| body.to_owned(), |status: Status| status.message);
+    clean::line(&message.trim().chars().take(900).collect::<String>())
+}
+
 impl Reply<'_> {
     /// The API server's words for an error. They are shown, and decide nothing.
     pub fn explain(&self) -> String {
-        let message = serde_json::from_str(self.body).map_or_else(|_| self.body.to_owned(), |status: Status| status.message);
-        format!("status {}: {}", self.status, clean::line(&message.trim().chars().take(300).collect::<String>()))
+        format!("status {}: {}", self.status, explain_status(self.body))
     }
 }

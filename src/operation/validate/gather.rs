@@ -112,7 +112,7 @@ impl Examination<'_> {
             join_all(with_pods.iter().map(|slot| self.live.query(Query::Manifests, slot))),
         );
         all.refusals = all.read(refusals, "the admission of pods");
-        if let Some(cause) = inspect::find_undecided_dry_run(&all.refusals).map(str::to_owned) {
+        if let Some(cause) = inspect::find_undecided_dry_run(&all.refusals) {
             all.note_unchecked("the admission of pods", &cause);
         }
         for (slot, answer) in with_pods.into_iter().zip(manifests) {

@@ -1,6 +1,6 @@
 //! Every change that the rule makes in a cluster, as a value.
 
-use super::{Node, Pod, Receipt, Released};
+use super::{Node, Pod, Receipt, Released, Survey};
 
 /// Nodes that one move marks at most, so that it stays within the time of one call.
 const MOST_NODES: usize = 200;
@@ -95,5 +95,28 @@ impl Edit {
 
     pub(super) fn delete(pod: &Pod) -> Self {
         Self::Delete { namespace: pod.namespace.clone(), pod: pod.name.clone(), uid: pod.uid.clone() }
+    }
+}
+
+impl Survey {
+    /// Shows an edit of the drain of the Node `drained`, whether or not it has seen it already. Returns false if only a new survey can.
+    pub fn apply_edit(&mut self, drained: &str, edit: &Edit) -> bool {
+        let nodes = self.nodes.iter_mut().chain(&mut self.node);
+        match edit {
+            Edit::Save { node, receipt } => drop(self.receipts.insert(node.clone(), receipt.clone())),
+            Edit::Close { node } => drop(self.receipts.remove(node)),
+            Edit::Cordon => nodes.filter(|node| node.name == drained).for_each(|node| node.is_cordoned = true),
+            Edit::Evict { uid, .. } | Edit::Delete { uid, .. } => {
+                let pods = self.workloads.values_mut().flat_map(|workload| &mut workload.pods).chain(&mut self.pods);
+                pods.filter(|pod| pod.uid == *uid).for_each(|pod| pod.is_terminating = true);
+            }
+            // Its ReplicaSet answers with a new pod, or with the deletion of any one.
+            Edit::Release(pod) | Edit::Restore(pod) => return !self.workloads.contains_key(&pod.owner),
+            Edit::Mark(mark, names) => nodes.filter(|node| names.contains(&node.name)).for_each(|node| node.marks.extend([mark])),
+            Edit::Unmark(mark, names) => {
+                nodes.filter(|node| names.contains(&node.name)).for_each(|node| node.marks.retain(|other| other != mark));
+            }
+        }
+        true
     }
 }

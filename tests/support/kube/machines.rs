@@ -32,9 +32,17 @@ impl Strict {
         is_of_drain: bool,
         call: impl FnOnce(&mut Kube) -> String,
     ) -> Option<Result<String, NodeError>> {
+        let latency = self.with_kube(|kube| kube.latency)?;
+        let travel = async || {
+            if !latency.is_zero() {
+                tokio::time::sleep(latency / 2).await;
+            }
+        };
+        travel().await;
         let answer = self.with_kube(|kube| {
             if is_of_drain && kube.now < kube.silent_until { Err("connection refused".into()) } else { Ok(call(kube)) }
         })?;
+        travel().await;
         let hangs = self.with_kube(|kube| {
             kube.calls += 1;
             let left = kube.hang.take();

@@ -139,6 +139,8 @@ pub struct Kube {
     pub paths: Vec<String>,
     /// The API answers no drain before this second.
     pub silent_until: u64,
+    /// The time that a call takes. The API server sees it halfway through.
+    pub latency: std::time::Duration,
     /// So many calls from now, one is carried out and never answered: the place to kill a run.
     pub hang: Option<usize>,
     pub calls: usize,
@@ -161,6 +163,7 @@ impl Kube {
             removed: vec![],
             paths: vec![],
             silent_until: 0,
+            latency: std::time::Duration::ZERO,
             hang: None,
             calls: 0,
             cloud,
