@@ -37,6 +37,7 @@ def list_checks(cluster: Cluster) -> dict[str, Check]:
         archive = zstd.decompress(Path("dump.tar.zst").read_bytes())
         Path("dump.tar.zst").unlink()
         expect("the Nodes that the dump does not name", [node for node in nodes if node.encode() not in archive], [])
+        expect("the console outputs of machines that do not answer", archive.count(b"/console.txt\0"), cluster.nodes)
 
     return {
         "validate": says(f"works: {len(nodes)} nodes Ready"),

@@ -57,3 +57,17 @@ async fn no_secret_that_a_machine_logs_is_in_the_archive() {
         assert!(files.values().all(|text| !text.contains(line)), "{line}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_machines_of_auto_scaling_groups_are_in_the_archive() {
+    let world = World::of(&crate::support::beside::scaled(9, 9)).await;
+    super::scaling::serving(&world).iter().take(7).for_each(|member| world.nodes.inner.silence(member));
+    let file = world.home.path().join("a.tar.zst");
+    let ran = world.run(&["dump", "--out", file.to_str().unwrap()]).await.expect(0);
+    let _ = ran.says(&["settings of 3 machines", "2 other machines did not answer"]);
+    let mut archive = tar::Archive::new(zstd::Decoder::new(std::fs::File::open(file).unwrap()).unwrap());
+    assert_eq!(
+        archive.entries().unwrap().filter(|entry| entry.as_ref().unwrap().path().unwrap().ends_with("console.txt")).count(),
+        7
+    );
+}

@@ -12,6 +12,9 @@ use crate::diagnostic::Diagnostic;
 use crate::operation::dump;
 use crate::report::exit;
 
+/// So many machines that do not answer are named on the screen.
+const NAMED: usize = 5;
+
 pub async fn run(session: &Session<'_>, args: DumpArgs) -> Result<u8, Refusal> {
     let env = session.env().await?;
     let name = env.name(session.cluster(cluster_in(&args.words).map_err(Refusal::Usage)?).as_deref()).await?;
@@ -47,7 +50,14 @@ pub async fn run(session: &Session<'_>, args: DumpArgs) -> Result<u8, Refusal> {
         );
         page
     })?;
-    dumped.silent.iter().for_each(|(slot, why)| session.say(&format!("warning: {slot} is missing: {why}")));
+    let (named, others) = dumped.silent.split_at(dumped.silent.len().min(NAMED));
+    named.iter().for_each(|(slot, why)| session.say(&format!("warning: {slot} is missing: {why}")));
+    if !others.is_empty() {
+        session.say(&format!(
+            "warning: {} did not answer either; each has an unreachable.txt",
+            count(others.len(), "other machine")
+        ));
+    }
     session.say("The cluster's keys and tokens are not in it. It has addresses, the spec, and whatever your own programs log.");
     Ok(if dumped.machines.is_empty() { exit::ERROR } else { exit::DONE })
 }

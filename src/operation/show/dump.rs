@@ -1,12 +1,16 @@
 //! `dump`: the files of a support archive. Every text is searched for the cluster's secrets before it is handed out.
 
+use std::sync::Arc;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures::StreamExt;
 use serde::Serialize;
 
+use crate::apply::with_scaled;
 use crate::clean;
 use crate::inspect::{DUMP_MARK, Query};
+use crate::observe::scaling;
 use crate::operation::live::LiveCluster;
 use crate::recipe::secrets::list_for_redaction;
 use crate::run::{Env, OperationError};
@@ -45,12 +49,25 @@ pub async fn dump(env: &Env, name: &str, archive: Archive<'_>) -> Result<Dumped,
         }
     }
     let cloud = env.cloud_of(&live.state).await?;
-    let (connection, fleet) = (&live.connection, &live.fleet);
-    let slots: Vec<String> = fleet.machines.keys().cloned().collect();
-    let ask = |slot: String| async move { (connection.ask(Query::Dump, &slot).await, slot) };
+    let mut connection = live.connection.clone();
+    if live.state.model.scales() {
+        with_scaled(Arc::make_mut(&mut connection.fleet), &scaling::instances(cloud.as_ref(), &live.state).await?);
+    }
+    let (connection, cloud) = (&connection, &cloud);
+    let slots: Vec<String> = connection.fleet.machines.keys().cloned().collect();
+    let ask = |slot: String| async move {
+        let (answer, mut console) = (connection.ask(Query::Dump, &slot).await, None);
+        if let Some(machine) = connection.fleet.machines.get(&slot).filter(|machine| machine.host.is_none())
+            && answer.is_err()
+        {
+            let output = cloud.console_output(&machine.instance).await.unwrap_or_else(|error| Some(error.to_string()));
+            console = Some(output.unwrap_or_else(|| "EC2 has no console output yet".into()));
+        }
+        (answer, console, slot)
+    };
     let mut answers = futures::stream::iter(slots).map(ask).buffered(env.node_limit.max(1));
     let mut dumped = Dumped { cluster: name.to_owned(), machines: vec![], silent: vec![] };
-    while let Some((answer, slot)) = answers.next().await {
+    while let Some((answer, console, slot)) = answers.next().await {
         match answer {
             Ok(text) => {
                 for (file, text) in
@@ -64,9 +81,8 @@ pub async fn dump(env: &Env, name: &str, archive: Archive<'_>) -> Result<Dumped,
             }
             Err(error) => {
                 add(&format!("{slot}/unreachable.txt"), &error.cause)?;
-                if let Some(machine) = fleet.machines.get(&slot).filter(|machine| machine.host.is_none()) {
-                    let console = cloud.console_output(&machine.instance).await.unwrap_or_else(|error| Some(error.to_string()));
-                    add(&format!("{slot}/console.txt"), console.as_deref().unwrap_or("EC2 has no console output yet"))?;
+                if let Some(console) = console {
+                    add(&format!("{slot}/console.txt"), &console)?;
                 }
                 dumped.silent.push((slot, error.cause));
             }
