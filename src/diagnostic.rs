@@ -48,3 +48,13 @@ impl Diagnostic {
         self.next.as_deref().unwrap_or_default()
     }
 }
+
+/// For a message: the first few, and a count of the others.
+pub fn join_names<T: AsRef<str>>(names: &[T]) -> String {
+    const NAMED: usize = 5;
+    let named = Vec::from_iter(names.iter().take(NAMED).map(AsRef::as_ref)).join(", ");
+    match names.len().saturating_sub(NAMED) {
+        0 => named,
+        more => format!("{named} and {more} more"),
+    }
+}

@@ -25,7 +25,7 @@ pub struct Kept {
 
 /// For each PodDisruptionBudget that allows no disruption, the listing of the pods that it keeps.
 pub fn list_exhausted_budgets() -> Listing<Listing<Kept>> {
-    Listing::all("/apis/policy/v1/poddisruptionbudgets", |budget: Budget| {
+    Listing::all(Budget::PATH, |budget: Budget| {
         if budget.status.disruptions_allowed > 0 {
             return None;
         }

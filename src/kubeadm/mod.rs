@@ -130,12 +130,7 @@ impl KubeadmCluster {
     }
 }
 
-/// For a message: the first few, and a count of the others.
+/// As [`crate::diagnostic::join_names`], for names that machines have told.
 pub fn join_names<T: AsRef<str>>(names: &[T]) -> String {
-    const NAMED: usize = 5;
-    let named: Vec<String> = names.iter().take(NAMED).map(|name| crate::clean::line(name.as_ref())).collect();
-    match names.len().saturating_sub(NAMED) {
-        0 => named.join(", "),
-        more => format!("{} and {more} more", named.join(", ")),
-    }
+    crate::diagnostic::join_names(&Vec::from_iter(names.iter().map(|name| crate::clean::line(name.as_ref()))))
 }

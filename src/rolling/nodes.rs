@@ -293,10 +293,7 @@ impl<'a> Crew<'a> {
         let never = |machine: &Machine| machine.blockers.iter().find(|blocker| blocker.never).cloned();
         let kept = going.iter().filter(|machine| self.view.is_kept(machine)).find_map(|machine| Some((machine, never(machine)?)));
         match kept {
-            Some((machine, blocker)) => Decision::blocked(
-                format!("{} would never be drained: {blocker}", machine.slot),
-                format!("change {}, or run one more replica of what it protects", blocker.budget),
-            ),
+            Some((machine, blocker)) => blocker.refuse_drain(&machine.slot.to_string(), ""),
             None => Decision::blocked(
                 format!(
                     "{}: {} of {} nodes are available, and none of them may be missing (max_unavailable = {})",
@@ -331,10 +328,7 @@ impl<'a> Crew<'a> {
 pub(super) fn drain(view: &View, machine: &Machine) -> Decision {
     let kept = machine.blockers.iter().find(|blocker| blocker.never && view.is_kept(machine));
     if let Some(blocker) = kept {
-        let what = format!("{} would never be drained: {blocker}", machine.slot);
-        let abort = view.or_abort();
-        let next = format!("change {}, or run one more replica of what it protects{abort}", blocker.budget);
-        return Decision::blocked(what, next);
+        return blocker.refuse_drain(&machine.slot.to_string(), &view.or_abort());
     }
     let timeout = view.groups.get(machine.group).map_or(0, |group| group.drain_timeout);
     let work = match machine.overdue {

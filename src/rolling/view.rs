@@ -374,11 +374,19 @@ impl Machine {
     }
 }
 
+impl Blocker {
+    /// `or_else` continues the advice.
+    pub(crate) fn refuse_drain(&self, machine: &str, or_else: &str) -> super::Decision {
+        let next = format!("give {} a maxUnavailable above 0, or more replicas than its minAvailable{or_else}", self.budget);
+        super::Decision::blocked(format!("{machine} would never be drained: {self}"), next)
+    }
+}
+
 impl std::fmt::Display for Blocker {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "PodDisruptionBudget {} blocks {} ({})", self.budget, self.pods.join(", "), self.owner)?;
-        if let Some(since) = self.since {
-            write!(f, ", and has allowed no disruption for {} min", since.div_ceil(60))?;
+        write!(f, "PodDisruptionBudget {} blocks {} ({})", self.budget, crate::diagnostic::join_names(&self.pods), self.owner)?;
+        if let Some(since @ 60..) = self.since {
+            write!(f, ", and has allowed no disruption for {} min", since / 60)?;
         }
         if self.never {
             f.write_str("; all its pods are healthy and it still allows none, so it never will")?;

@@ -175,9 +175,13 @@ const PODS: &str = r#"{"items":[{"metadata":{"name":"web-7d4b9-x","namespace":"s
 
 /// A PodDisruptionBudget that wants two pods keeps one on this machine.
 pub fn show_budget(world: &World, slot: &str, healthy: &str) {
+    show_budget_on(world, &world.instance(slot), healthy);
+}
+
+pub fn show_budget_on(world: &World, node: &str, healthy: &str) {
     use crate::support::recorded::show_list;
     show_list(&world.nodes.inner, "poddisruptionbudgets", &BUDGETS.replace("HEALTHY", healthy));
-    show_list(&world.nodes.inner, "pods", &PODS.replace("NODE", &world.instance(slot)));
+    show_list(&world.nodes.inner, "pods", &PODS.replace("NODE", node));
 }
 
 #[tokio::test(start_paused = true)]
@@ -196,7 +200,7 @@ async fn a_drain_that_a_budget_blocks_names_it_its_pods_and_their_owner() {
         let ran = world.run(&["rolling-update", "--ig", "nodes", "--yes"]).await;
         assert_ne!(ran.code, 0, "{ran}");
         let ran = ran.says(&["Blocked", "shop/web", "web-7d4b9-x", "ReplicaSet web-7d4b9"]);
-        let _ = ran.says(if never { &["run one more replica"] } else { &["timeout", "--abort"] });
+        let _ = ran.says(if never { &["more replicas than its minAvailable"] } else { &["timeout", "--abort"] });
         assert_eq!(world.state().nodes[slot].cordoned, !never);
         let _ = world.run(&["rolling-update", "--abort", "--yes"]).await.expect(0);
         assert!(world.state().nodes.values().all(|node| !node.cordoned));

@@ -264,3 +264,16 @@ async fn the_tags_of_a_group_reach_its_auto_scaling_group_and_leave_it() {
         assert_eq!(tag, value.map(|value| format!("v{value}")));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_dry_run_of_a_roll_names_a_budget_that_would_never_let_a_member_go() {
+    for (healthy, settings, code) in [("2", "", 5), ("1", "", 0), ("2", "on_drain_timeout = 'force'", 0)] {
+        let world = World::of(&format!("{}rolling_update = {{ {settings} }}\n", scaled(3, 3))).await;
+        let member = serving(&world).remove(2);
+        super::rolling::show_budget_on(&world, &member, healthy);
+        let shown = world.enter("rolling-update --all --instance-group nodes").await.expect(code);
+        if code == 5 {
+            let _ = shown.says(&[&format!("{member} of nodes would never be drained"), "shop/web"]);
+        }
+    }
+}

@@ -52,6 +52,10 @@ objects! {
     BudgetStatus { disruptions_allowed: i64, current_healthy: i64, expected_pods: i64, conditions: Vec<Condition> }
 }
 
+impl Budget {
+    pub const PATH: &str = "/apis/policy/v1/poddisruptionbudgets";
+}
+
 impl Workload {
     pub const PATH_OF_DAEMON_SETS: &str = "/apis/apps/v1/daemonsets";
     pub const PATH_OF_DEPLOYMENTS: &str = "/apis/apps/v1/deployments";

@@ -9,7 +9,7 @@ use crate::apply::drain::{self, Ending, Terms};
 use crate::apply::{Event, Failure, NodeInputs, World, addresses, fleet_of};
 use crate::cluster::Amount;
 use crate::desired::machines::node_name;
-use crate::diagnostic::Diagnostic;
+use crate::diagnostic::{Diagnostic, join_names};
 use crate::operation::roll::forecast::Drained;
 use crate::recipe::Fleet;
 use crate::rolling::workloads::Room;
@@ -61,7 +61,7 @@ pub(crate) fn announce(rollout: &Rollout, world: &World, view: &View, step: &Ste
     }
     let dead = view.find_machine(step).filter(|machine| step.work == Work::Terminate && !machine.drained);
     for blocker in dead.iter().flat_map(|machine| &machine.blockers) {
-        let (budget, pods) = (&blocker.budget, blocker.pods.join(", "));
+        let (budget, pods) = (&blocker.budget, join_names(&blocker.pods));
         (world.events)(Event::Note(format!("{} is dead, so PodDisruptionBudget {budget} does not keep {pods} there", step.slot)));
     }
 }

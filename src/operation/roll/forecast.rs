@@ -2,16 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::clean;
 use crate::cluster::rolling::SingleReplicas;
 use crate::cluster::scaling::{CAPACITY_TYPE, name_capacity_type};
 use crate::cluster::{Cluster, InstanceGroup, Role};
 use crate::desired::machines::node_name;
-use crate::inspect::objects::{Listing, Pod, Volume};
+use crate::diagnostic::join_names;
+use crate::inspect::objects::{Budget, Listing, Pod, Volume};
 use crate::inspect::workloads::{self as parse, VolumeRules};
 use crate::observed::{MachineType, Observed};
 use crate::recorded::State;
 use crate::rolling::workloads::forecast::{Outlook, list_warnings};
-use crate::rolling::workloads::{Node, Resources, Taint};
+use crate::rolling::workloads::{Node, PodKind, Resources, Taint};
 use crate::run::Env;
 use crate::run::control_plane::{connect, open_api};
 
@@ -47,7 +49,7 @@ pub(crate) async fn warn_of_drains(
         return vec![];
     }
     match Box::pin(read_outlook(env, state, observed, spec, drained)).await {
-        Ok(outlook) => list_warnings(&outlook),
+        Ok((outlook, budgets)) => [warn_of_overlaps(&outlook, &budgets), list_warnings(&outlook)].concat(),
         Err(why) => vec![format!("it is not known whether the pods of the drained machines can start elsewhere: {why}")],
     }
 }
@@ -58,18 +60,19 @@ async fn read_outlook(
     observed: &Observed,
     spec: &Cluster,
     drained: Drained,
-) -> Result<Outlook, String> {
+) -> Result<(Outlook, Vec<Budget>), String> {
     let api = open_api(&connect(env, state, Some(observed)).await?, Some(observed), 120).await?;
     let mut pods = api.list(Listing::all(Pod::PATH, parse::read_pod)).await.map_err(|error| error.cause)?;
     if pods.is_empty() {
-        return Ok(Outlook::default());
+        return Ok(Default::default());
     }
     let mut nodes = parse::list_nodes();
     let mut volumes = Listing::all(Volume::PATH, |volume: Volume| {
         let rules = VolumeRules::read(&volume);
         Some(((volume.spec.claim_ref.namespace, volume.spec.claim_ref.name), rules))
     });
-    api.read(vec![&mut nodes, &mut volumes]).await.map_err(|error| error.cause)?;
+    let mut budgets = Listing::all(Budget::PATH, Some);
+    api.read(vec![&mut nodes, &mut volumes, &mut budgets]).await.map_err(|error| error.cause)?;
     let by_claim = BTreeMap::from_iter(volumes.items);
     for pod in &mut pods {
         for claim in pod.claims.clone() {
@@ -97,7 +100,33 @@ async fn read_outlook(
     };
     let groups = spec.groups.iter().filter(|group| group.role.joins());
     outlook.future = groups.flat_map(|group| predict_nodes(group, &outlook, &types)).collect();
-    Ok(outlook)
+    Ok((outlook, budgets.items))
+}
+
+/// The API server evicts no pod that several PodDisruptionBudgets select, whatever each of them allows.
+fn warn_of_overlaps(outlook: &Outlook, budgets: &[Budget]) -> Vec<String> {
+    let mut by_namespace = BTreeMap::<&str, Vec<&Budget>>::new();
+    budgets.iter().for_each(|budget| by_namespace.entry(&budget.metadata.namespace).or_default().push(budget));
+    let mut overlaps = BTreeMap::<_, Vec<&str>>::new();
+    for pod in &outlook.pods {
+        let is_drained = outlook.leaving.contains(&pod.node) || outlook.returning.contains(&pod.node);
+        if !is_drained || matches!(pod.kind, PodKind::Daemon | PodKind::Static) {
+            continue;
+        }
+        let selects = |budget: &&&Budget| budget.spec.selector.as_ref().is_some_and(|selector| selector.selects(&pod.labels));
+        let selecting = by_namespace.get(pod.namespace.as_str()).into_iter().flatten().filter(selects);
+        let names = Vec::from_iter(selecting.map(|budget| budget.metadata.name.as_str()));
+        if names.len() > 1 {
+            overlaps.entry((&pod.namespace, names)).or_default().push(&pod.name);
+        }
+    }
+    let describe = |((namespace, names), pods): ((&String, Vec<&str>), Vec<&str>)| {
+        let (names, pods) = (join_names(&names), join_names(&pods));
+        clean::whole_line(&format!(
+            "the PodDisruptionBudgets {names} in {namespace} all select {pods}; Kubernetes evicts no such pod, so leave only one of them"
+        ))
+    };
+    overlaps.into_iter().map(describe).collect()
 }
 
 /// The Nodes that a group gets in addition to those that stay, each with how many of them there may be.

@@ -177,6 +177,7 @@ pub async fn prepare_roll(env: &Env, request: &RollRequest) -> Result<RollPrepar
     let seconds = seconds + scaled.iter().map(|roll| roll.seconds).max().unwrap_or_default();
     let unhealthy = view.machines.iter().filter(|machine| machine.unhealthy_before && !machine.is_behind());
     let losses = losses::find_for_roll(env, &state, &rollout).await;
+    let end = if end.stop().is_some() { end } else { rollout.find_kept_member(&scaled, &seen, view.now).unwrap_or(end) };
     let end = losses.refusal.map_or(end, Decision::Blocked);
     let drained = drains::list_drained(&rollout, &view, &lines);
     Ok(RollPrepared {

@@ -3,12 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::observer::{Observer, is_selected};
+use super::observer::{Observer, Seen, is_selected};
 use super::progress::Watchdog;
+use super::view::list_blockers;
 use super::{End, Rollout, run};
 use crate::apply::{NodeInputs, Outcome, World};
 use crate::cluster::rolling::resolve;
-use crate::cluster::{Cluster, InstanceGroup, KubernetesVersion};
+use crate::cluster::{Cluster, DrainEnd, InstanceGroup, KubernetesVersion};
+use crate::desired::machines::node_name;
 use crate::desired::scaling::Template;
 use crate::desired::{ResourceId, Slot};
 use crate::observe::scaling::groups;
@@ -19,7 +21,7 @@ use crate::plan::aws::scaling::leaving::{detach, undetached, with_slots};
 use crate::plan::{Action, Plan, Work as Does};
 use crate::recorded::State;
 use crate::rolling::scaled::{Batch, Pace, ScaledView, is_replaced_at_hop, next_batch};
-use crate::rolling::{Time, View};
+use crate::rolling::{Decision, Time, View};
 use crate::run::OperationError;
 use crate::run::control_plane::has_registered_version;
 use crate::task::NodeTask;
@@ -100,12 +102,25 @@ impl Rollout {
                 Vec::from_iter(self.due(group, seen).into_iter().map(|(member, reasons)| (member.id.clone(), reasons)));
             ScaledRoll {
                 group: group.name.clone(),
-                at_once: pace.batch_size,
+                at_once: pace.batch_size.min(machines.len()),
                 seconds: pace.estimate_seconds(machines.len()),
                 machines,
             }
         });
         each.filter(|roll| !roll.machines.is_empty()).collect()
+    }
+
+    /// The refusal that a drain of one of these machines would meet. The view has them only once they are detached.
+    pub(crate) fn find_kept_member(&self, rolls: &[ScaledRoll], seen: &Seen, now: Time) -> Option<Decision> {
+        let dead = BTreeSet::from_iter(seen.nodes.iter().flatten().filter(|node| !node.ready).map(|node| node.name.as_str()));
+        let stops = |roll: &&ScaledRoll| {
+            self.cluster.group(&roll.group).is_some_and(|group| group.rolling_update.on_drain_timeout != DrainEnd::Force)
+        };
+        let members = rolls.iter().filter(stops).flat_map(|roll| roll.machines.iter().map(move |(id, _)| (&roll.group, id)));
+        members.filter(|(_, instance)| !dead.contains(node_name(instance))).find_map(|(group, instance)| {
+            let blocker = list_blockers(self, seen, group, instance, now).into_iter().find(|blocker| blocker.never)?;
+            Some(blocker.refuse_drain(&format!("{instance} of {group}"), ""))
+        })
     }
 
     /// The actions before the next drains. Without `begins`, they only finish what an earlier run began.

@@ -231,18 +231,6 @@ fn machine(
         Some(at) => Address::Withdrawn(at),
         None => Address::None,
     };
-    let settings = rollout.cluster.group(&slot.group).map(|group| group.rolling_update).unwrap_or_default();
-    let surges = settings.single_replicas == SingleReplicas::Surge && settings.wait_for_pods.is_some() && !rollout.request.force;
-    let kept = seen.kept.iter().filter(|kept| kept.node == node_name(instance)).map(|kept| {
-        let since = kept.since.as_ref().and_then(|since| since.parse::<Timestamp>().ok()).map(seconds);
-        Blocker {
-            budget: kept.budget.clone(),
-            pods: kept.pods.clone(),
-            owner: kept.owner.clone(),
-            since: since.map(|since| view.now.saturating_sub(since)),
-            never: kept.never && !(surges && kept.is_single_replica),
-        }
-    });
     let kubelet = its_node.flatten().and_then(|node| inspect::release(&node.version)).or(seen
         .versions
         .get(&text)
@@ -275,9 +263,26 @@ fn machine(
         work: work.map(|(_, work, _)| work),
         failed: memory.failed.get(&text).cloned(),
         overdue: memory.overdue.get(&text).cloned(),
-        blockers: kept.collect(),
+        blockers: list_blockers(rollout, seen, &slot.group, instance, now),
         ..Machine::new(slot, instance, place)
     })
+}
+
+/// The PodDisruptionBudgets that keep pods on an instance of this group.
+pub(super) fn list_blockers(rollout: &Rollout, seen: &Seen, group: &str, instance: &str, now: Time) -> Vec<Blocker> {
+    let settings = rollout.cluster.group(group).map(|group| group.rolling_update).unwrap_or_default();
+    let surges = settings.single_replicas == SingleReplicas::Surge && settings.wait_for_pods.is_some() && !rollout.request.force;
+    let kept = seen.kept.iter().filter(|kept| kept.node == node_name(instance)).map(|kept| {
+        let since = kept.since.as_ref().and_then(|since| since.parse::<Timestamp>().ok()).map(seconds);
+        Blocker {
+            budget: kept.budget.clone(),
+            pods: kept.pods.clone(),
+            owner: kept.owner.clone(),
+            since: since.map(|since| now.saturating_sub(since)),
+            never: kept.never && !(surges && kept.is_single_replica),
+        }
+    });
+    kept.collect()
 }
 
 /// Since when something is as it is now.

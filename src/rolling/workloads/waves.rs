@@ -1,7 +1,7 @@
 //! From the first eviction until the workloads are whole again.
 
 use super::tally::{Lack, Tally};
-use super::{Drain, Edit, Goal, Move, Pod, PodKind, Receipt, Released, Room, SOAK, Then};
+use super::{Drain, Edit, Goal, Move, Pod, PodKind, Receipt, Refusal, Released, Room, SOAK, Then};
 use crate::rolling::Time;
 
 /// Seconds after which a paid receipt expires. A killed run may leave one, and a later failure is not that drain's fault.
@@ -55,7 +55,10 @@ impl<'a> Drain<'a> {
         }
         match refused {
             _ if !lacks.is_empty() => self.wait_or_give_up(receipt, lacks, None),
-            Some((what, _)) => Then::Wait { what, is_failing: false }.into(),
+            Some((what, _)) => {
+                let has_lasted = |refusal: &Refusal| now >= refusal.first.saturating_add(SOAK);
+                Then::Wait { what, is_failing: wave.iter().find_map(|pod| refusal(pod)).is_some_and(has_lasted) }.into()
+            }
             None if self.has_replicas() => {
                 Move { edits: vec![self.save(Receipt { last_wave: now, ..receipt.clone() })], then: Then::Empty }
             }

@@ -1,6 +1,6 @@
 //! What dry runs say of the pods that they would evict.
 
-use super::{running, spec, web};
+use super::{ROLL, running, spec, web};
 use crate::support::beside::scaled;
 use crate::support::kube::{App, Kind};
 use crate::support::world::*;
@@ -72,4 +72,12 @@ async fn bare_pods_and_single_replicas_are_named_and_nothing_else_is() {
     let _ = ran.silent_about("shop/web").silent_about("shop/job");
     let _ = world.update(&spec(2, "single_replicas = 'surge'")).await.says(&["raises the state's format from 1 to 4"]);
     let _ = world.enter(DRY_RUN).await.expect(0).silent_about("shop/one");
+}
+
+#[tokio::test(start_paused = true)]
+async fn budgets_that_overlap_are_named_by_the_dry_run_and_by_the_drain_that_waits() {
+    let world = running(&spec(2, ""), &[App { budget: Some(1), has_second_budget: true, ..web(3) }]).await;
+    let _ = world.enter(DRY_RUN).await.expect(0).says(&["web, web-again in shop all select web-"]);
+    let ran = world.enter(ROLL).await.says(&["waits: the eviction of pod shop/web-", "more than one PodDisruptionBudget"]);
+    assert_ne!(ran.code, 0);
 }

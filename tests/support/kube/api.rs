@@ -125,10 +125,11 @@ impl Kube {
     }
 
     fn list_budgets(&self) -> Value {
-        list(self.apps.values().filter_map(|app| {
+        let second = self.apps.values().filter(|app| app.has_second_budget).map(|app| (app, format!("{}-again", app.name)));
+        list(self.apps.values().map(|app| (app, app.name.clone())).chain(second).filter_map(|(app, name)| {
             let ready = self.count_ready(&app.name);
             let status = json!({"disruptionsAllowed": ready.saturating_sub(app.budget?), "currentHealthy": ready, "expectedPods": app.replicas});
-            Some(json!({"metadata": {"name": app.name, "namespace": "shop"}, "spec": {"selector": {"matchLabels": {"app": app.name}}}, "status": status}))
+            Some(json!({"metadata": {"name": name, "namespace": "shop"}, "spec": {"selector": {"matchLabels": {"app": app.name}}}, "status": status}))
         }))
     }
 

@@ -52,6 +52,8 @@ pub struct App {
     pub startup_probe: u64,
     /// `minAvailable` of its PodDisruptionBudget.
     pub budget: Option<usize>,
+    /// Another PodDisruptionBudget selects its pods too.
+    pub has_second_budget: bool,
     pub selector: Option<(String, String)>,
     pub one_per_node: bool,
     pub tolerates_cordon: bool,
@@ -340,6 +342,9 @@ impl Kube {
         if let Some(app) = self.apps.get(&pod.app).filter(|_| !is_deletion) {
             if self.now < app.denied_until {
                 return Err("admission webhook \"policy\" denied the request".into());
+            }
+            if app.has_second_budget {
+                return Err("This pod has more than one PodDisruptionBudget".into());
             }
             if pod.serves() && app.budget.is_some_and(|least| self.count_ready(&app.name) <= least) {
                 return Err(format!("The disruption budget {} needs more healthy pods", app.name));
