@@ -277,3 +277,17 @@ async fn the_dry_run_of_a_roll_names_a_budget_that_would_never_let_a_member_go()
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_upgrade_that_is_continued_fetches_nothing_on_a_detached_machine() {
+    let world = World::of(&scaled(1, 1)).await;
+    let member = serving(&world).remove(0);
+    for (healthy, has_finished) in [("2", false), ("1", true)] {
+        super::rolling::show_budget_on(&world, &member, healthy);
+        let ran = world.enter("upgrade --to 1.34.9 --yes").await;
+        assert_eq!((ran.code == 0, serving(&world).contains(&member)), (has_finished, false), "{ran}");
+    }
+    let fetched = world.nodes.inner.asked().into_iter().filter(|asked| asked.task == kubewright::task::NodeTask::Fetch);
+    let fetched = Vec::from_iter(fetched.map(|asked| asked.instance));
+    assert!(!fetched.is_empty() && !fetched.contains(&member), "{fetched:?}");
+}

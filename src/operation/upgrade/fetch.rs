@@ -22,7 +22,12 @@ use crate::operation::roll::{End, run, steps};
 
 /// With `force` a machine that cannot be reached is passed by.
 pub(crate) async fn fetch(world: &Arc<World>, inputs: &Arc<NodeInputs>, observed: &Observed, force: bool) -> (Outcome, End) {
-    let plan = steps::on_joined(&world.record.state(), NodeTask::Fetch, |_| true);
+    // A machine of an Auto Scaling group has a slot only on its way out, and nothing else logs in to it.
+    let cluster = &inputs.cluster;
+    let is_scaled = |slot: &str| {
+        Slot::read(slot, cluster.region()).is_some_and(|slot| cluster.scaled().any(|(group, ..)| group.name == slot.group))
+    };
+    let plan = steps::on_joined(&world.record.state(), NodeTask::Fetch, |slot| !is_scaled(slot));
     run_plan(world, inputs, observed, &plan, force).await
 }
 
