@@ -6,6 +6,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use tokio::sync::{Mutex, Notify, OwnedSemaphorePermit, Semaphore};
 
+use super::spares::Spares;
 use super::ssh::{AGENT_NOT_CONNECTED, Call, Connection, Heard, Limits, Output, SshError, Stdin, Target};
 use super::{Permission, Refusal};
 use crate::clock::Clock;
@@ -49,6 +50,7 @@ pub(super) struct Line {
     /// Multiplies every time limit.
     factor: u32,
     open: Mutex<Option<Open>>,
+    spares: Spares,
 }
 
 #[derive(Clone)]
@@ -59,7 +61,8 @@ struct Open {
 
 impl Line {
     pub fn new(target: Target, limits: Limits, clock: Arc<dyn Clock>, permits: Option<Arc<Semaphore>>) -> Self {
-        Self { target, limits, clock, permits, permission: None, factor: 1, open: Mutex::new(None), unreachable: Notify::new() }
+        let (open, spares, unreachable) = Default::default();
+        Self { target, limits, clock, permits, permission: None, factor: 1, open, spares, unreachable }
     }
 
     /// For a machine that is so many times slower.
@@ -108,11 +111,33 @@ impl Line {
     /// One attempt at a command. A lost connection is an error here: only the caller knows whether to repeat.
     pub async fn call(&self, call: Call, waiting: Waiting<'_>) -> Result<Output, SshError> {
         let open = self.connection(waiting).await?;
-        // After the wait for the machine, not before it.
+        self.call_on(&open.connection, call).await
+    }
+
+    /// From now on, [`Self::call_beside`] may open further connections. Each costs a login, so short runs keep to one.
+    pub fn allow_spares(&self) {
+        if !self.needs_permit() {
+            self.spares.allow();
+        }
+    }
+
+    /// As [`Self::call`], for a command that need not wait for earlier ones. A connection runs one command at a time.
+    pub async fn call_beside(&self, call: Call, waiting: Waiting<'_>) -> Result<Output, SshError> {
+        let is_busy = self.open.lock().await.as_ref().is_some_and(|open| Arc::strong_count(&open.connection) > 1);
+        if is_busy && let Some(spare) = self.spares.borrow(|| Connection::open(self.target.clone(), self.limits)).await {
+            let output = self.call_on(&spare.connection, call).await;
+            self.spares.give_back(spare);
+            return output;
+        }
+        self.call(call, waiting).await
+    }
+
+    /// It asks for permission after the wait for the machine, not before it.
+    async fn call_on(&self, connection: &Connection, call: Call) -> Result<Output, SshError> {
         if let Some(permission) = self.permission.as_ref().filter(|_| call.command != PROBE) {
             permission().await.map_err(|Refusal { cause, retryable }| SshError::NotAllowed { cause, retryable })?;
         }
-        open.connection.call(Call { limit: call.limit.saturating_mul(self.factor), ..call }).await
+        connection.call(Call { limit: call.limit.saturating_mul(self.factor), ..call }).await
     }
 
     /// Runs a script that may be repeated, again after a lost connection.
@@ -151,6 +176,7 @@ impl Line {
     /// Gives the connection up; the next call opens a new one.
     pub async fn close(&self) {
         *self.open.lock().await = None;
+        self.spares.close_idle();
     }
 
     async fn connection(&self, waiting: Waiting<'_>) -> Result<Open, SshError> {

@@ -23,6 +23,7 @@ mod patience;
 mod registered;
 mod run;
 mod short;
+mod spares;
 pub mod ssh;
 mod unit;
 

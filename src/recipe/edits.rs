@@ -1,9 +1,10 @@
-//! The calls of kubectl for the edits of a drain.
+//! The calls of the API for the edits of a drain.
 
 use serde_json::{Value, json};
 
 use super::Fleet;
 use super::kubeadm::Place;
+use crate::inspect::objects::encode;
 use crate::inspect::workloads::RECEIPTS;
 use crate::rolling::workloads::{Edit, Mark, Pod};
 
@@ -26,7 +27,7 @@ fn describe_call(edit: &Edit) -> Result<Vec<String>, String> {
     let patch = |node: &str, receipt: Value| json!({"data": {node: receipt}}).to_string();
     // The UID keeps a later pod of the same name, as a StatefulSet has, from being removed in its place.
     let options = |uid: &str| json!({"apiVersion": "v1", "kind": "DeleteOptions", "preconditions": {"uid": uid}});
-    let path = |namespace: &str, pod: &str| format!("/api/v1/namespaces/{namespace}/pods/{pod}");
+    let path = |namespace: &str, pod: &str| format!("/api/v1/namespaces/{}/pods/{}", encode(namespace), encode(pod));
     Ok(match edit {
         Edit::Save { node, receipt } => {
             words(&["save", &patch(node, serde_json::to_string(receipt).map_err(|error| error.to_string())?.into())])

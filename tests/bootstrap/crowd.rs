@@ -8,7 +8,7 @@ use futures::future::join_all;
 use kubewright::bootstrap::{NodeReader, SshNodes};
 use kubewright::clock::{RandomIds, SystemClock};
 use kubewright::cluster::Role;
-use kubewright::inspect::Query;
+use kubewright::inspect::{Query, Write};
 use kubewright::pki::Pki;
 use kubewright::recipe::Machine;
 
@@ -45,4 +45,31 @@ async fn every_worker_answers_and_no_connection_stays_open() {
         crate::support::lab::until("the end of all connections", Duration::from_secs(60), || sshd.list_connections().is_empty());
         drop(nodes);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_control_plane_node_gets_further_connections_only_for_drains_and_survives_their_loss() {
+    let keys = tempfile::tempdir().unwrap();
+    let key = keygen(keys.path(), "id", "ed25519", "");
+    let sshd = Sshd::start(&["ed25519"], &[public(&key)], ANSWER);
+    let mut spec = cluster(&public(&key), &key, Path::new("/nonexistent"));
+    spec.ssh.port = sshd.port;
+    spec.groups.iter_mut().for_each(|group| group.ssh_user = Some(user()));
+    let planes = &spec.groups_of(Role::ControlPlane).next().unwrap().name;
+    let plane = Machine { host_keys: vec![sshd.host_key("ed25519")], ..machine("i-1", planes, "i-1", "127.0.0.1") };
+    let fleet = fleet(&spec, &Pki::generate(jiff::Timestamp::now()).unwrap(), &[plane], &[]);
+    let nodes = SshNodes::new(Arc::new(Console(None)), Arc::new(SystemClock), Arc::new(RandomIds));
+    let count_logins_after = async |questions: usize| {
+        let answers = join_all((0..questions).map(|_| nodes.ask(Query::Readyz, "i-1", Arc::clone(&fleet)))).await;
+        answers.into_iter().for_each(|answer| assert_eq!(answer.unwrap(), "ok\n"));
+        sshd.log().matches("Accepted publickey").count()
+    };
+
+    assert_eq!(count_logins_after(12).await, 1);
+    kubewright::bootstrap::Nodes::write(&nodes, Write::Edit { slot: String::new(), edits: vec![] }, "i-1", Arc::clone(&fleet))
+        .await
+        .unwrap();
+    assert_eq!([count_logins_after(12).await, count_logins_after(12).await], [5, 5]);
+    sshd.cut_connections();
+    assert!(count_logins_after(12).await > 5);
 }

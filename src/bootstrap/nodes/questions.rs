@@ -32,6 +32,8 @@ pub(super) struct Script {
     command: &'static str,
     limit: Duration,
     is_compressed: bool,
+    /// Many calls follow it, from several drains at once.
+    is_of_drain: bool,
 }
 
 impl SshNodes {
@@ -73,8 +75,11 @@ impl SshNodes {
     }
 
     async fn run_script(&self, script: Script, machine: &Machine, fleet: &Fleet) -> Result<String, Failure> {
-        let Script { text, command, limit, is_compressed } = script;
+        let Script { text, command, limit, is_compressed, is_of_drain } = script;
         let line = self.near(fleet, machine, &silent()).await?;
+        if is_of_drain {
+            line.allow_spares();
+        }
         let script = environment(&fleet.cluster).map_err(Failure::plain)? + &text;
         let mut attempt = 0;
         let output = loop {
@@ -82,7 +87,7 @@ impl SshNodes {
             self.try_open(machine, &line).await?;
             attempt += 1;
             let stdin = Stdin::Bytes(script.clone().into_bytes());
-            match line.call(Call { command, stdin, limit, heard: None }, &|_| {}).await {
+            match line.call_beside(Call { command, stdin, limit, heard: None }, &|_| {}).await {
                 // A connection of an earlier look may have died since.
                 Err(SshError::Lost { .. }) if attempt < 2 => {}
                 other => break other?,
@@ -113,11 +118,13 @@ pub(super) fn script_query(query: Query, machine: &Machine, fleet: &Fleet) -> Re
         // A machine may download its package lists for the first time.
         limit: if query == Query::Patches { 5 * QUESTION_LIMIT } else { QUESTION_LIMIT },
         is_compressed: matches!(query, Query::Objects(_) | Query::Dump),
+        is_of_drain: false,
         text: question(query, machine, fleet)?,
     })
 }
 
 pub(super) fn script_write(write: Write, machine: &Machine, fleet: &Fleet) -> Result<Script, String> {
+    let is_of_drain = matches!(write, Write::Edit { .. });
     let (text, limit) = match write {
         // A wave may have a hundred evictions.
         Write::Edit { slot, edits } => (crate::recipe::render_edits(fleet, &slot, &edits)?, 5 * QUESTION_LIMIT),
@@ -133,7 +140,7 @@ pub(super) fn script_write(write: Write, machine: &Machine, fleet: &Fleet) -> Re
             (render("queries/new-service.sh.j2", json!({"address": machine.private_address}))?, 2 * QUESTION_LIMIT)
         }
     };
-    Ok(Script { text, command: ROOT, limit, is_compressed: false })
+    Ok(Script { text, command: ROOT, limit, is_compressed: false, is_of_drain })
 }
 
 fn render_requests(requests: &[Request]) -> Result<String, String> {
