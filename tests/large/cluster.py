@@ -113,7 +113,7 @@ class Cluster:
         return output
 
     def list_late_nodes(self) -> list[str]:
-        recently = datetime.now(UTC) - timedelta(seconds=15)
+        recently = datetime.now(UTC) - timedelta(seconds=35)
         leases = self.api.list_objects("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases")
         renewed = {lease["metadata"]["name"] for lease in leases if datetime.fromisoformat(lease["spec"]["renewTime"]) > recently}
         return [node for node in self.api.list_names("/api/v1/nodes") if node not in renewed]

@@ -2,7 +2,8 @@
 apiVersion: config.kwok.x-k8s.io/v1alpha1
 kind: KwokConfiguration
 options:
-  nodeLeaseDurationSeconds: 40
+  # It renews a Lease after a quarter of this. At a kubelet's 40, the heartbeats of 500 Nodes take a third of two CPUs.
+  nodeLeaseDurationSeconds: 120
   nodeLeaseParallelism: 16
   nodePlayStageParallelism: 4
   podPlayStageParallelism: 8
