@@ -33,12 +33,24 @@ pub(super) struct Driver<'a> {
     told: BTreeSet<String>,
     /// Since when nothing has been changed.
     idle_since: Timestamp,
+    /// Its last survey became stale while it waited for the edits of others.
+    has_given_way: bool,
 }
 
 impl<'a> Driver<'a> {
     pub fn new(world: &'a World, fleet: Arc<Fleet>, slot: &'a str, request: Request) -> Self {
         let (api, idle_since) = (Api::new(world, fleet), world.clock.now());
-        Self { world, api, slot, request, progress: Progress::default(), last: None, told: BTreeSet::new(), idle_since }
+        Self {
+            world,
+            api,
+            slot,
+            request,
+            progress: Progress::default(),
+            last: None,
+            told: BTreeSet::new(),
+            idle_since,
+            has_given_way: false,
+        }
     }
 
     /// `kubectl drain` has finished.
@@ -111,10 +123,13 @@ impl<'a> Driver<'a> {
         }
         let read = world.clock.now();
         let mut log = world.drains.edits.lock().await;
-        if elapsed(read, world.clock.now()) >= LONGEST_QUEUE {
+        let is_stale = elapsed(read, world.clock.now()) >= LONGEST_QUEUE;
+        // A survey under the lock holds up all drains, but a drain that gave way every time might never evict.
+        self.has_given_way = is_stale && !self.has_given_way;
+        if self.has_given_way {
             return Ok(Then::Look);
         }
-        if !log.replay(self.api.oldest, &self.request.node, &mut survey) {
+        if is_stale || !log.replay(self.api.oldest, &self.request.node, &mut survey) {
             self.api.begin_move();
             survey = self.read(Freshness::Whole).await?;
         }

@@ -44,7 +44,9 @@ impl<'a> Drain<'a> {
 
     fn count(self, receipt: &Receipt, debt: &'a Debt, workload: &'a Workload) -> Tally<'a> {
         let (request, now, pods) = (self.request, self.survey.now, &workload.pods);
-        let mut since = receipt.last_wave.max(self.progress.last_wave);
+        // The pod that it lacks may be one that another drain has only just evicted.
+        let sharing = self.survey.receipts.values().filter(|other| other.debts.iter().any(|theirs| theirs.owner == debt.owner));
+        let mut since = sharing.map(|other| other.last_wave).fold(receipt.last_wave.max(self.progress.last_wave), Time::max);
         if request.goal == Goal::Settle {
             since = since.max(self.progress.since);
         }
