@@ -72,6 +72,7 @@ pub fn first_cluster(lab: &Lab) {
     type_from_readme(&cluster, &format!("{CREATE} --yes"), &differences).says(&["2 of 2 nodes joined"]);
     assert_only_the_lab_differs(&as_typed, &fs::read_to_string(cluster.path("dev.toml")).unwrap(), version);
     assert_works(&cluster, version);
+    run_ballast(&cluster, "add");
 
     let etcd = kubewright::cluster::policy(version.parse().unwrap()).etcd;
     fs::write(cluster.path("shop.yaml"), include_str!("shop.yaml").replace("3.6.5-0", etcd)).unwrap();
@@ -86,10 +87,17 @@ pub fn first_cluster(lab: &Lab) {
     assert!(machines(lab).iter().all(|new| old.iter().all(|old| old.instance != new.instance)));
     assert_works(&cluster, version);
     shop(&cluster, "range", r#"{"key": "b3JkZXI="}"#, "cGFpZA==");
+    run_ballast(&cluster, "check");
 
     type_from_readme(&cluster, "kubewright delete cluster dev", &["--volumes", "--yes"]).says(&["0 remain"]);
     account(lab).assert_same_as(&before);
     println!("{}", lab.ask(&["iam", "check", "--user", "alice"]));
+}
+
+fn run_ballast(cluster: &Cluster<'_>, verb: &str) {
+    let kubeconfig = format!("KUBECONFIG={}", cluster.path("kubeconfig"));
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/lab/population/ballast.py");
+    Done::of(cluster.lab.exec(&["env", &kubeconfig, "python3", "-B", script, verb])).expect(0).says(&["The cluster has"]);
 }
 
 pub fn grown_cluster(lab: &Lab) {
